@@ -102,6 +102,16 @@ static struct slot find_slot(struct cli_args *args, struct slice name)
     return (struct slot){0};
 }
 
+/* Prints an error and returns true if `text`, which has no dashes, names the option that was removed. */
+static bool reject_removed(const struct cli_args *args, const char *text)
+{
+    const char *name = args->usage->removed.name;
+    if (!name || !slice_is(slice_of(text, strcspn(text, "=")), name)) return false;
+    cli_message(args, "--%s was removed; use --%s, which has the same effect", name,
+                args->usage->removed.replacement);
+    return true;
+}
+
 /* Returns true if `text` is the name of an option, without dashes and possibly followed by =VALUE. */
 static bool names_option(struct cli_args *args, const char *text)
 {
@@ -161,6 +171,8 @@ static bool read_option(struct cli_args *args, int *argc, char ***argv)
     if (args->usage->json && strcmp(text, "json") == 0) return args->json = true;
     struct slot slot = find_slot(args, name);
     const char *next = *argc ? **argv : "--";
+    if (reject_removed(args, text) || (strncmp(next, "--", 2) == 0 && reject_removed(args, next + 2)))
+        return false;
     if (!slot.value && !(args->usage->json && slice_is(name, "json")))
         cli_message(args, "unknown option --%.*s; --help lists the options", SLICE_ARGS(name));
     else if (!slot.placeholder && has_value)
@@ -187,6 +199,7 @@ static bool check_dash(struct cli_args *args, const char *text)
     bool typographic = strncmp(text, "\xe2\x80\x93", 3) == 0 || strncmp(text, "\xe2\x80\x94", 3) == 0;
     const char *name = typographic ? text + 3 : text + 1;
     if ((!typographic && *text != '-') || !isalpha((unsigned char)*name)) return true;
+    if (reject_removed(args, name)) return false;
     bool known = names_option(args, name);
     int size = (int)strcspn(name, "=");
     const char *escape =

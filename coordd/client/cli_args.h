@@ -41,6 +41,9 @@ struct usage {
     bool optional_command; /* a child command may follow all operands and -- */
     bool json;             /* accepts --json */
     const char *text;      /* laid out by help_text */
+    struct {
+        const char *name, *replacement;
+    } removed; /* an option that only causes a usage error, if there is one */
     struct option options[OPTIONS_MAX];
 };
 

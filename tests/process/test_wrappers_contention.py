@@ -68,7 +68,7 @@ def candidate(node, client, name, *options):
 def test_chained_preemptions_wait_for_the_first_leader(node, client, tmp_path):
     """The test stands in for a leader that is slow to stop."""
     token = node.request("POST", "/v1/elections/db/campaign?candidate=a&ttl=1h")[2]["token"]
-    second = candidate(node, client, "b", "--priority", 1, "--preempt", "--ttl", "1m")
+    second = candidate(node, client, "b", "--priority", 1, "--ask-to-yield", "--ttl", "1m")
     third = candidate(node, client, "c", "--priority", 2, "--ask-to-yield", "--ttl", "1m")
     status, _, renewed = node.request("POST", f"/v1/elections/db/renew?token={token}")
     assert status == 200 and renewed["outranked_by"] == "c" and not lines(tmp_path / "ran")
@@ -80,7 +80,7 @@ def test_chained_preemptions_wait_for_the_first_leader(node, client, tmp_path):
 def test_the_leader_keeps_its_term_if_the_preempting_candidate_leaves(node, client, tmp_path, end):
     token = node.request("POST", "/v1/elections/db/campaign?candidate=a&ttl=1h")[2]["token"]
     ordinary = candidate(node, client, "c", "--ttl", "1m")
-    getattr(candidate(node, client, "b", "--priority", 1, "--preempt", "--ttl", "1m"), end)()
+    getattr(candidate(node, client, "b", "--priority", 1, "--ask-to-yield", "--ttl", "1m"), end)()
     until(lambda: not election(node)["yield"], "the request is withdrawn")
     assert node.request("POST", f"/v1/elections/db/renew?token={token}")[0] == 200 and not lines(tmp_path / "ran")
     node.request("POST", f"/v1/elections/db/resign?token={token}")
@@ -97,8 +97,17 @@ def test_a_wrapper_that_yields_stops_and_names_its_successor(client, tmp_path):
     assert code == 120 and "primary" in said and not alive(pid) and ended(new)[0] == 0
 
 
-@pytest.mark.parametrize("options, warns", [("--ask-to-yield", True), ("--preempt", True), ("--ask-to-yield --priority 0", True),
+@pytest.mark.parametrize("options, warns", [("--ask-to-yield", True), ("--ask-to-yield --priority 0", True),
                                             ("--ask-to-yield --priority 10", False), ("--priority 0", False)])
 def test_a_candidate_that_cannot_outrank_any_leader_gets_a_warning(client, options, warns):
     code, _, said = ended(client("elect", "db", *options.split(), "--", "true"))
     assert code == 0 and ("set --priority" in said) == warns
+
+
+@pytest.mark.parametrize("words", ["db --preempt -- true", "db --preempt=true --pipe", "-preempt -- true",
+                                   "db --value --preempt -- true"])
+def test_preempt_names_its_replacement(client, words):
+    code, _, said = ended(client("elect", *words.split()))
+    assert code == 125 and "use --ask-to-yield" in said
+    assert "preempt" not in ended(client("elect", "--help"))[1]
+    assert ended(client("elect", "db", "--", "echo", "--preempt"))[:2] == (0, "--preempt\n")

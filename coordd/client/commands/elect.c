@@ -19,6 +19,7 @@ static const struct hold election = {
          .max_operands = 1,
          .runs_command = true,
          .text = help,
+         .removed = {"preempt", "ask-to-yield"},
          .options =
              {{"ttl", "DURATION",
                "Lease TTL: how long the leadership lasts if this client dies (default: 15s)", true},
@@ -29,8 +30,6 @@ static const struct hold election = {
               {"value", "TEXT", "Value to publish while leading, such as this server's address", false},
               {"priority", "N", "Priority from 0 to 255; the highest is elected first (default: 0)", false},
               {"ask-to-yield", NULL, "Ask a leader with a lower --priority to stop its command and resign",
-               true},
-              {"preempt", NULL, "Alias of --ask-to-yield; unlike the API's preempt, it displaces no leader",
                true},
               {"on-conflict", "takeover",
                "Replace a leader with the same --candidate, which must have crashed", false},

@@ -177,17 +177,14 @@ static void add_grant_request(struct buffer *target, const struct held *held, co
     const struct hold *hold = held->hold;
     add_action_path(target, held, hold->acquire_action);
     cli_parameters(held->args, target);
-    /* --preempt is only an alias. The parameter of that name would elect this client while the old leader's
-     * command still runs. */
-    if (cli_option(held->args, "ask-to-yield") || cli_option(held->args, "preempt")) {
+    if (cli_option(held->args, "ask-to-yield")) {
         target_parameter(target, "ask_to_yield");
         buffer_add_text(target, "true");
         const char *priority = cli_option(held->args, "priority");
         if (!priority || priority[strspn(priority, "0")] == '\0')
             cli_message(held->args,
-                        "warning: --%s has no effect at priority 0, because only a leader of lower priority "
-                        "is asked; set --priority above the leader's",
-                        cli_option(held->args, "ask-to-yield") ? "ask-to-yield" : "preempt");
+                        "warning: --ask-to-yield has no effect at priority 0, because only a leader of lower "
+                        "priority is asked; set --priority above the leader's");
     }
     const char *value = cli_option(held->args, "value");
     if (value && address_mistake(value))
