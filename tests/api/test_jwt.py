@@ -144,7 +144,7 @@ def test_the_command_line_sends_a_jwt_with_many_groups(guarded, issuer, tmp_path
     token = issuer.sign(groups=[f"{number:036}" for number in range(290)])
     assert 15000 < len(token) < 16000
     (tmp_path / "jwt").write_text(token + "\n")
-    options, variables = (["--token-file", tmp_path / "jwt"], {}) if source == "file" else ([], {"COORDD_TOKEN": token})
+    options, variables = (["--token-file", tmp_path / "jwt"], {}) if source == "file" else ([], {"COORDD_ACCESS_TOKEN": token})
     command = [binary(), "call", "--endpoints", f"http://127.0.0.1:{guarded.port}", *options, "auth.me"]
     done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, timeout=60)
     assert "jwt:ci:builder" in done.stdout, done.stderr

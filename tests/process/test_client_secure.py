@@ -10,6 +10,7 @@ import socket
 import subprocess
 import threading
 import types
+from pathlib import Path
 
 import pytest
 
@@ -33,7 +34,7 @@ def test_over_tls(tmp_path):
         url = f"https://localhost:{node.port}"
         assert coordd("put", "a", "b", "--endpoints", url, "--ca", ours.ca).returncode == 0
         told = {"COORDD_ENDPOINTS": url, "COORDD_CA": ours.ca, "COORDD_CERT": mine[0], "COORDD_KEY": mine[1]}
-        assert coordd("get", "a", **told).stdout == "b"
+        assert coordd("get", "a", **told).stdout == coordd("get", "a", **told, COORDD_TOKEN="two words").stdout == "b"
         relative = os.path.relpath(ours.ca)
         within = coordd("lock", "a", "--endpoints", url, "--ca", relative, "--", "sh", "-c", 'cd / && "$0" get a', binary())
         assert within.stdout == "b", within.stderr  # the command within is told all of it
@@ -249,10 +250,31 @@ def test_tokens(tmp_path, listener):
     file = tmp_path / "token"
     file.write_bytes(b"\xef\xbb\xbfabc\r\n")
     coordd("get", "a", "--endpoints", listener.url, "--token-file", file)
-    coordd("get", "a", COORDD_ENDPOINTS=listener.url, COORDD_TOKEN_FILE=file, COORDD_TOKEN="other")
-    coordd("get", "a", COORDD_ENDPOINTS=listener.url, COORDD_TOKEN="def\n")
+    coordd("get", "a", COORDD_ENDPOINTS=listener.url, COORDD_TOKEN_FILE=file, COORDD_ACCESS_TOKEN="other")
+    coordd("get", "a", COORDD_ENDPOINTS=listener.url, COORDD_ACCESS_TOKEN="def\n")
     coordd("get", "a", COORDD_ENDPOINTS=listener.url)
     assert listener.seen == ["Bearer abc", "Bearer abc", "Bearer def", None]
+
+
+def test_no_command_runs_with_only_the_removed_variable(tmp_path: Path, listener: http.server.HTTPServer) -> None:
+    (tmp_path / "file").write_text("queues: {q: {}}")
+    for command in ("get a", "put a b", "list", "call lock.list", "lock a -- echo ran", "elect a --pipe", "work q -- echo ran",
+                    "member g a --join-later -- echo ran", "enqueue q a", "watch", "status", "doctor", "top", "export",
+                    f"apply {tmp_path}/file", f"backup {tmp_path}/backup", f"dns --listen=127.0.0.1:{free_ports(1)[0]}",
+                    "get a --cert=unused-without-tls", "get a --endpoints=" + listener.url.replace("//", "//proxy:password@")):
+        done = coordd(*command.split(), COORDD_ENDPOINTS=listener.url, COORDD_TOKEN="hunter2", COORDD_ACCESS_TOKEN="")
+        assert done.returncode and not done.stdout, command
+        assert "COORDD_ACCESS_TOKEN" in done.stderr and "hunter2" not in done.stderr, command
+    assert not listener.seen
+
+
+def test_the_removed_variable_is_ignored_beside_a_credential(tmp_path: Path, listener: http.server.HTTPServer) -> None:
+    (tmp_path / "token").write_text("file")
+    for variables in ({"COORDD_ACCESS_TOKEN": "variable"}, {"COORDD_TOKEN_FILE": tmp_path / "token"}, {"COORDD_TOKEN": ""}):
+        coordd("get", "a", **{"COORDD_ENDPOINTS": listener.url, "COORDD_TOKEN": "two words"} | variables)
+    assert listener.seen == ["Bearer variable", "Bearer file", None]
+    with Node(tmp_path, environment={"COORDD_TOKEN": "old"}) as node:
+        assert coordd("health", "--endpoints", f"http://127.0.0.1:{node.port}", COORDD_TOKEN="old").returncode == 0
 
 
 def test_a_new_token_is_read_for_the_next_request(tmp_path, listener):
@@ -282,8 +304,8 @@ def test_what_is_no_token_is_sent_nowhere(tmp_path, listener, text):
     done = coordd("get", "a", "--endpoints", listener.url, "--token-file", tmp_path / "token")
     assert done.returncode != 0 and "--token-file" in done.stderr
     if text:
-        done = coordd("get", "a", COORDD_ENDPOINTS=listener.url, COORDD_TOKEN=text)
-        assert done.returncode != 0 and "COORDD_TOKEN" in done.stderr
+        done = coordd("get", "a", COORDD_ENDPOINTS=listener.url, COORDD_ACCESS_TOKEN=text)
+        assert done.returncode != 0 and "COORDD_ACCESS_TOKEN" in done.stderr
     assert not listener.seen
 
 

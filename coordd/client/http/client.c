@@ -59,11 +59,24 @@ uint32_t client_random(void)
 
 /* --- opening --- */
 
+/* A certificate is sent only over TLS. The password of an endpoint does not count, because it is meant for a proxy. */
+static bool has_credential(const struct cluster *cluster, const struct endpoints *endpoints)
+{
+    bool has_certificate = cluster->cert != NULL;
+    for (size_t i = 0; i < endpoints->count; i++) has_certificate &= endpoints->items[i].tls;
+    return has_certificate || cluster->token.size;
+}
+
 static bool open_credentials(const struct client *client, char *error, size_t error_size)
 {
     struct cluster *cluster = client->router.cluster;
     const struct endpoint *unencrypted = endpoints_find_unencrypted(&client->router.endpoints);
     if (!credentials_read_token(cluster, error, error_size)) return false;
+    const char *removed = getenv("COORDD_TOKEN");
+    if (removed && *removed && !has_credential(cluster, &client->router.endpoints))
+        return FAILURE(
+            error, error_size,
+            "COORDD_TOKEN no longer supplies the access token; rename the variable to COORDD_ACCESS_TOKEN");
     if (unencrypted && cluster->token.size && (cluster->ca || cluster->cert))
         return FAILURE(
             error, error_size,

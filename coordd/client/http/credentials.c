@@ -37,7 +37,6 @@ static bool is_regular(const char *path)
 static bool read_token_variable(struct secret *token, char *error, size_t error_size)
 {
     const char *variable = "COORDD_ACCESS_TOKEN", *text = getenv(variable);
-    if (!text || !*text) text = getenv(variable = "COORDD_TOKEN");
     if (!text || !*text) return true;
     token->size = strcspn(text, " \t\r\n");
     if (!token->size || token->size > BEARER_TOKEN_MAX ||
