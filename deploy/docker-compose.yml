@@ -26,7 +26,7 @@ x-settings: &settings
   COORDD_PEER_LISTEN: "0.0.0.0:7401"
   COORDD_INITIAL_CLUSTER: n1=n1:7401,n2=n2:7401,n3=n3:7401 # Add each new node to this list.
   COORDD_CLUSTER_SECRET_FILE: /etc/coordd/cluster-secret
-  COORDD_SUSPEND: # It is passed on only if it is set, because versions before 0.9.0 reject it.
+  COORDD_SUSPEND: # It is passed on only if it is set.
 
 x-helper: &helper
   image: "${COORDD_IMAGE:-coordd}"

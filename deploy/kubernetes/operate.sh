@@ -102,10 +102,7 @@ set_aside() { # POD. A node ignores names that start with a dot.
     echo "$1: the previous data is in $aside"
 }
 
-# Versions before 0.10.0 lack the option. They rely on --initial-cluster, which lists all pods.
-rejoin() { # POD
-    offline "$1" sh -ec 'case $(coordd recover --help) in *--rejoin*) coordd recover --data-dir /data --rejoin >/dev/null ;; esac'
-}
+rejoin() { offline "$1" coordd recover --data-dir /data --rejoin >/dev/null; }
 
 restore() { # FILE
     local pod

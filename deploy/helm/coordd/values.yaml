@@ -73,7 +73,7 @@ backup:
   env: []
   envFrom: []
   resources: {}
-  # Whether each backup is validated. By default, it is unless you set backup.image, which needs coordd 0.9.0 or later for that.
+  # Whether each backup is validated. By default, it is unless you set backup.image, because an older coordd cannot validate a newer level.
   validate: null
 
 # These objects need the Prometheus Operator.
