@@ -15,6 +15,8 @@ add_pytest(deploy.helm campaign timing ${CMAKE_CURRENT_SOURCE_DIR}/test_helm.py 
 
 list(TRANSFORM released_versions REPLACE "(.+)" "${released_builds}/\\1/build/coordd" OUTPUT_VARIABLE released)
 list(JOIN released ":" released)
+add_pytest(deploy.upgrade full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_upgrade.py
+  FIXTURE released ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_RELEASED=${released}")
 add_pytest(deploy.kubelet campaign timing ${CMAKE_CURRENT_SOURCE_DIR}/kubelet/test_procedures.py
   FIXTURE released ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_RELEASED=${released}")
 set_tests_properties(deploy.kubelet PROPERTIES TIMEOUT 3600)

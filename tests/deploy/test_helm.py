@@ -181,6 +181,30 @@ def test_a_rollback_does_not_bring_back_a_replaced_credential(api, tmp_path, fil
     assert "replace the secrets in use" in check()
 
 
+@pytest.mark.parametrize("values, level", [("replicas=3", ""), ("settings.max-level=9", "9"), ("settings.MAX_LEVEL=9", "9"),
+                                           ("settings.max-level=", "")])
+def test_the_check_gets_the_max_level_of_the_pods(api, values, level):
+    rendered = helm(api, "template", CHART, "--show-only=templates/check.yaml", f"--set=image=coordd,{values}")
+    assert json.loads(re.search(r"args: (.*)", rendered)[1])[5] == level
+
+
+def test_an_upgrade_after_deleting_the_statefulset_replaces_all_pods_together(api, tmp_path):
+    """No pod ever becomes ready, so a rollout could not replace them."""
+    def listed(kind, field):
+        return api.kubectl("get", kind, "-l", "app.kubernetes.io/instance=stopped", "-o", f"jsonpath={{.items[*].{field}}}").split()
+
+    helm(api, "install", "stopped", released_deploy(tmp_path) / "helm" / "coordd", "--set=image=old,settings.max-level=9")
+    with Component("kube-controller-manager", api, "--controllers=statefulset,garbagecollector"):
+        api.until(lambda: listed("pod", "spec.containers[0].image") == ["old"] * 3, "the old pods exist")
+        kept = listed("pvc", "metadata.uid"), listed("secret", "data")
+        api.kubectl("delete", "statefulset", "coordd-stopped", "--cascade=foreground")
+        assert not listed("pod", "metadata.name")
+        install(api, "stopped", "settings.max-level=", "--reset-then-reuse-values")
+        api.until(lambda: listed("pod", "spec.containers[0].image") == ["coordd"] * 3, "the new pods exist")
+    assert "COORDD_MAX_LEVEL" not in listed("pod", "spec.containers[0].env[*].name")
+    assert len(kept[0]) == 4 and (listed("pvc", "metadata.uid"), listed("secret", "data")) == kept
+
+
 def test_the_manifests_apply_over_the_released_ones(api, tmp_path):
     api.kubectl("create", "namespace", "plain")
     for flag in "-f", "-k":
@@ -232,7 +256,7 @@ def test_the_scheduler_spreads_the_nodes_over_zones_and_machines(api):
 
 @pytest.mark.parametrize("values, validates", [("backup.keep=7", True), ("backup.validate=false", False),
                                                ("backup.image=old", False), ("backup.image=new,backup.validate=true", True)])
-def test_a_custom_backup_image_gets_no_flag_that_it_may_lack(api, values, validates):
+def test_a_custom_backup_image_validates_only_on_request(api, values, validates):
     assert ("--validate" in helm(api, "template", CHART, "--set", f"image=coordd,{values}")) == validates
 
 

@@ -245,3 +245,15 @@ def test_apply_the_manifest_over_the_released_one(operator, tmp_path):
             kubectl rollout status statefulset/coordd
             kubectl exec coordd-0 -- coordd put {image[-3:]} kept --endpoints http://coordd.plain:7400""")
     assert operator("kubectl exec coordd-2 -- coordd get old --endpoints http://localhost:7400") == "kept"
+
+
+def test_upgrade_from_a_level_below_the_floor(operator, tmp_path):
+    upgrade, level = manual("Upgrade from an older version")[0], SHIPPED_LEVEL - 2
+    operator(f"""kubectl delete statefulset coordd --ignore-not-found
+        kubectl create namespace older; kubectl config set-context --current --namespace=older
+        helm install coordd {released_deploy(tmp_path)}/helm/coordd --set image={OLD},minReadySeconds=0,settings.max-level={level}
+        kubectl rollout status statefulset/coordd; kubectl exec coordd-0 -- coordd put kept first""")
+    assert f"settings.max-level={level}" in operator(f"change image={NEW}", fails=True)
+    assert f"the cluster has level {level}" in operator(upgrade.splitlines()[1], fails=True)
+    operator(upgrade)
+    until(lambda: operator.check() == SHIPPED_LEVEL, "the level has risen", pause_s=1)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Refuses a revision of the chart that would cost the running cluster its quorum.
-name=$1 replicas=$2 secret_digest=$3 reused_volumes=$4 release=$5
+# Refuses a revision of the chart that would cost the running cluster its quorum, or whose rollout would stall.
+name=$1 replicas=$2 secret_digest=$3 reused_volumes=$4 release=$5 max_level=$6
 
 refuse() {
     echo "refused: $*. To skip this check, pass --no-hooks or set skipCheck=true."
@@ -15,10 +15,23 @@ if [ "$secret_digest" ] && [ -e /secret/cluster-secret ] &&
         "With Argo CD, annotate the Secret with argocd.argoproj.io/sync-options=Prune=false, and then set existingSecret=$name"
 fi
 
+# This job runs the revision's image. After 0.10, version 0.N needs level N - 1, which is that of the previous release.
+floor=1
+if [[ $(coordd version) =~ ^coordd\ 0\.([0-9]+) ]] && ((BASH_REMATCH[1] > 10)); then floor=$((BASH_REMATCH[1] - 1)); fi
+ways="Upgrade to 0.$floor.0 first and remove settings.max-level, or stop all pods and start them on the new version without that setting:"
+ways+=" see \"Upgrade from an older version\" in deploy/kubernetes/README.md"
+if [[ $max_level =~ ^[0-9]+$ ]] && ((10#$max_level < floor)); then
+    refuse "the new version does not start with settings.max-level=$max_level, because it needs level $floor. $ways"
+fi
+
 if ! members=$(timeout 20 coordd call cluster.get --field members); then
     ! getent hosts "$name-$replicas.$name-nodes" || refuse "the cluster does not respond, so $name-$replicas may still be a member"
     exit 0 # The change may be the first installation, or a repair.
 fi
+
+level=$(timeout 20 coordd call cluster.get --field level) || refuse "the cluster has stopped responding; repeat the command"
+((${level:=1} >= floor)) ||
+    refuse "the cluster has level $level, but an upgrade of one pod at a time needs level $floor. $ways"
 
 staying=() leaving=()
 for number in {0..6}; do

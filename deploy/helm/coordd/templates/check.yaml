@@ -13,6 +13,10 @@
     {{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .) }}{{ $reused = append $reused .metadata.name }}{{ end }}
   {{- end }}
 {{- end }}
+{{- $maxLevel := "" }}
+{{- range $setting, $value := .Values.settings }}
+  {{- if eq (upper $setting | replace "-" "_") "MAX_LEVEL" }}{{ $maxLevel = toString $value }}{{ end }}
+{{- end }}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed" }}
 {{- /* A job is immutable, so `kubectl apply` needs a different name for each rendering that differs. */}}
 {{- $script := .Files.Get "scripts/check.sh" }}
@@ -35,7 +39,7 @@ spec:
           {{- include "coordd.container" .Values.image | nindent 10 }}
           workingDir: /
           command: {{ toJson (list "bash" "-c" $script "check") }}
-          args: {{ toJson (list $name (toString .Values.replicas) $digest (join " " $reused) .Release.Name) }}
+          args: {{ toJson (list $name (toString .Values.replicas) $digest (join " " $reused) .Release.Name $maxLevel) }}
           env:
             - {name: COORDD_ENDPOINTS, value: "{{ include "coordd.scheme" . }}://{{ $name }}:7400"}
             {{- include "coordd.credentials" . | indent 12 }}
