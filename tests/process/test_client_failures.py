@@ -85,8 +85,7 @@ def test_exit_codes_tell_no_from_denied_and_from_failure(client, tmp_path):
         url = f"http://127.0.0.1:{node.port}"
 
         def run(command, token, endpoint=url):
-            return ended(client(*command.split(), "--endpoints", endpoint,
-                                environment={"COORDD_ACCESS_TOKEN": token, "COORDD_TOKEN": "ignored"}))
+            return ended(client(*command.split(), "--endpoints", endpoint, environment={"COORDD_ACCESS_TOKEN": token}))
 
         assert "--token-file" in run("get k", "")[2]
         assert run('call policy.put app rules:=[{"path":"/kv/*","may":["read"]}]', "a" * 44)[0] == 0

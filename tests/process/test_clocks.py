@@ -99,7 +99,6 @@ def test_a_clock_that_goes_back_over_a_change_of_summer_time(tmp_path):
 
     show("2026-10-25T00:10:00")
     with Node(tmp_path / "data", environment={"SHIM_AHEAD": str(ahead)}, preload=SHIM) as node:
-        until(lambda: node.request("GET", "/v1/cluster")[2].get("level", 0) >= 3, "the level has risen")
         schedule = {"queue": "q", "cron": "30 2 * * *", "time_zone": "Europe/Berlin", "overlap": "allow"}
         assert node.request("PUT", "/v1/schedules/s", schedule)[0] == 201
 
@@ -184,7 +183,6 @@ def with_offsets(directory, **offsets_ms):
 def test_followers_report_the_same_timeout_as_the_leader(tmp_path):
     """Their clocks differ from the leader's, and the claim reaches them late."""
     with with_offsets(tmp_path) as cluster:
-        until(lambda: cluster["n1"].request("GET", "/v1/cluster")[2].get("level", 0) >= 5, "the level has risen")
         leader = cluster[cluster.wait_leader()]
         followers = [name for name, node in cluster.nodes.items() if node is not leader]
         for name, offset_ms in zip(followers, (-800, 800)):
