@@ -3,8 +3,6 @@
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from tests.support.backups import coordd
 from tests.support.client import ended
 from tests.support.node import Node, binary, until

@@ -191,7 +191,7 @@ def test_the_check_gets_the_max_level_of_the_pods(api, values, level):
 def test_an_upgrade_after_deleting_the_statefulset_replaces_all_pods_together(api, tmp_path):
     """No pod ever becomes ready, so a rollout could not replace them."""
     def listed(kind, field):
-        return api.kubectl("get", kind, "-l", "app.kubernetes.io/instance=stopped", "-o", f"jsonpath={{.items[*].{field}}}").split()
+        return api.kubectl("get", kind, "-lapp.kubernetes.io/instance=stopped", f"-ojsonpath={{.items[*].{field}}}").split()
 
     helm(api, "install", "stopped", released_deploy(tmp_path) / "helm" / "coordd", "--set=image=old,settings.max-level=9")
     with Component("kube-controller-manager", api, "--controllers=statefulset,garbagecollector"):

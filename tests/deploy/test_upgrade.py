@@ -15,8 +15,8 @@ BOTH_WAYS = f"Upgrade to 0.{FLOOR}.0 first and remove settings.max-level, or sto
 
 
 def script(path: str, *arguments: str, programs: Path, **variables: str) -> tuple[int, str]:
-    done = subprocess.run(["bash", TOP / "deploy" / path, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          env={"PATH": f"{programs}:{os.environ['PATH']}"} | variables, timeout=120, check=False)
+    done = subprocess.run(["bash", TOP / "deploy" / path, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          env={"PATH": f"{programs}:{os.environ['PATH']}"} | variables, text=True, timeout=120, check=False)
     return done.returncode, done.stdout
 
 
