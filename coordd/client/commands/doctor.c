@@ -34,7 +34,7 @@ struct witness {
 
 static int usefulness(const struct response *response)
 {
-    if (response->status != 200) return response->status != 0;
+    if (response->status != 200 || !*response_string(response, "status")) return response->status != 0;
     return *response_string(response, "leader") ? 3 : 2;
 }
 
