@@ -22,7 +22,7 @@ bool etcd_has_duplicate(const struct etcd_txn_request *txn);
 
 /* Returns etcd's error for an invalid request, or RPC_SUCCESS. */
 struct rpc_status etcd_check_range(const struct etcd_range_request *request);
-struct rpc_status etcd_check_operation(const struct etcd_request_op *request, bool has_allowance);
+struct rpc_status etcd_check_operation(const struct etcd_request_op *request);
 
 /* These translate valid requests, and copy what they need into the arena. */
 struct kv_range_args etcd_range_args(struct arena *arena, const struct etcd_range_request *request);

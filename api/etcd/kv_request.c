@@ -114,13 +114,13 @@ static struct rpc_status check(const struct etcd_request_op *request, struct ext
 
 enum { ETCD_MAX_TXN_OPS = TXN_ALLOWANCE_DEPTH_MAX - 1 }; /* etcd's default, which limits `along_path` */
 
-struct rpc_status etcd_check_operation(const struct etcd_request_op *request, bool has_allowance)
+struct rpc_status etcd_check_operation(const struct etcd_request_op *request)
 {
     struct extent whole = {0};
     struct rpc_status status = check(request, whole, &whole);
     if (status.code || !request->txn) return status;
     bool fits_native = whole.total <= TXN_TOTAL_MAX && whole.depth <= TXN_DEPTH_MAX;
-    bool fits_etcd = has_allowance && whole.along_path <= ETCD_MAX_TXN_OPS;
+    bool fits_etcd = whole.along_path <= ETCD_MAX_TXN_OPS;
     if (!fits_native && !fits_etcd) return ETCD_TOO_MANY_OPS;
     return etcd_has_duplicate(request->txn) ? ETCD_DUPLICATE_KEY : RPC_SUCCESS;
 }
