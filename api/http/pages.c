@@ -69,7 +69,9 @@ const char *page_check_ready(struct page_request *request)
     const struct node_view *view = request->view;
     if (view->phase == NODE_STOPPING)
         return unhealthy(request, OUTCOME_SHUTTING_DOWN, "the node is shutting down");
-    if (view->phase == NODE_STARTING) return unhealthy(request, OUTCOME_STARTING, "the node is starting");
+    if (view->phase == NODE_STARTING)
+        return unhealthy(request, OUTCOME_STARTING,
+                         view->unavailable ? view->unavailable : "the node is starting");
     const char *reason = page_check_live(request);
     if (reason || view->ready) return reason;
     if (view->unavailable) return unhealthy(request, OUTCOME_NODE_UNAVAILABLE, view->unavailable);

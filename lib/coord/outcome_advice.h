@@ -34,8 +34,7 @@ ADVICE(MODE_CONFLICT,
        "exclusive or shared lock.",
        "Use the same kind of lock in all clients, or use different names.")
 ADVICE(LIMIT_MISMATCH,
-       "The semaphore is in use with a different `limit`. Only a cluster at an old feature level returns "
-       "this error.",
+       "The semaphore is in use with a different `limit`. Current versions do not return this error.",
        "Send the same `limit` as the other clients.")
 ADVICE(PERMITS_EXCEED_LIMIT,
        "The request asks for more `permits` than the semaphore's `limit`, so it can never succeed.",

@@ -35,7 +35,7 @@ static const struct field joined_fields[] = {
                    "the request was sent."),
     FIELD(9, BOOL, group_joined, replaced, "replaced", .flags = FIELD_HIDDEN, .level = 6),
     FIELD(10, UINT, group_joined, cluster_level, "cluster_level", .flags = FIELD_NULL, .level = 7,
-          .about = "Cluster feature level, or null below 7. It shows which parameters the member can use."),
+          .about = "Cluster feature level, which shows which parameters the member can use."),
 };
 const struct record group_joined_record = RECORD("group_member_joined", group_joined, joined_fields);
 
@@ -84,7 +84,7 @@ static const struct field beaten_fields[] = {
           .about = "Fencing token of the member's leadership. If it is set while `leads` is false, the "
                    "member must stop leading and acknowledge that with this token."),
     FIELD(12, UINT, group_beaten, cluster_level, "cluster_level", .flags = FIELD_NULL, .level = 7,
-          .about = "Cluster feature level, or null below 7. It shows which parameters the member can use."),
+          .about = "Cluster feature level, which shows which parameters the member can use."),
 };
 const struct record group_beaten_record = RECORD("group_heartbeat_result", group_beaten, beaten_fields);
 

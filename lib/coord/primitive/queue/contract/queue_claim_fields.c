@@ -151,7 +151,7 @@ static const struct field task_fields[] = {
     FIELD(21, JSON, claimed_task, content.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the task. The field is omitted if there are none."),
     FIELD(22, TEXT, claimed_task, queue, "queue", .flags = FIELD_NULL, .level = 7,
-          .about = "Queue of the task. It is null below cluster feature level 7."),
+          .about = "Queue of the task."),
     TASK_CONTENT_FIELDS(claimed_task, content) /* 50 to 59 */
 };
 static const struct record task_record = RECORD("claimed_task", claimed_task, task_fields);

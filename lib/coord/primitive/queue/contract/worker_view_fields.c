@@ -32,8 +32,7 @@ static const struct field worker_fields[] = {
           .about =
               "A worker is `working` while it holds a task, or is busy in another queue that it serves with "
               "`queue.claim_any`. It is `waiting` while its claim waits, and for 10 seconds after it has "
-              "finished a task or received an empty response. Otherwise it is `gone`. The state is null "
-              "below cluster feature level 10."),
+              "finished a task or received an empty response. Otherwise it is `gone`."),
     FIELD(11, TIME, worker_view, since_ms, "since", .level = 10,
           .about =
               "Time at which the worker claimed the oldest task that it holds, began to wait, or was last "
