@@ -3,6 +3,7 @@
 #include "coordd/node/readiness.h"
 
 #include "coord/level.h"
+#include "coord/primitive/backup.h"
 #include "coord/store/key.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/node/fake/node.h"
@@ -155,7 +156,10 @@ static void old_data_is_only_inspected_and_rescued(void **state)
     assert_data_requests(node, OUTCOME_STARTING);
     assert_non_null(strstr(node->view.unavailable, "restart all nodes"));
     assert_int_equal(verdict_on(node, "cluster.remove", false).outcome, OUTCOME_OK);
-    assert_int_equal(readiness_of_service(node, SERVICE_RESCUE).outcome, OUTCOME_OK);
+    for (int stale = 0; stale < 2; stale++) {
+        struct call backup = {.work.operation = operation_backup, .request.stale = stale};
+        assert_int_equal(readiness_of_call(node, &backup).outcome, OUTCOME_OK);
+    }
     level_begin(node->rows, LEVEL_FLOOR);
     assert_true(run(node, STEP_MS, true));
     assert_data_requests(node, OUTCOME_OK);
