@@ -62,6 +62,8 @@ endforeach()
 file(STRINGS released/versions.txt released_versions)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS released/versions.txt)
 set(released_builds $ENV{HOME}/.cache/coordd-tests/released)
+list(TRANSFORM released_versions REPLACE "(.+)" "${released_builds}/\\1/build/coordd" OUTPUT_VARIABLE released_programs)
+list(JOIN released_programs ":" released_programs)
 
 file(GLOB parts CONFIGURE_DEPENDS */CMakeLists.txt)
 foreach(part ${parts})

@@ -100,11 +100,6 @@ def test_the_key_of_a_batch_cannot_repeat_a_part_of_it(client, name, key_size):
     assert batch(client, requests, header) == [{**each, "replayed": True} for each in (written, added)]
 
 
-def test_the_header_works_below_level_7(own_node):
-    old = own_node("--max-level", "6")
-    assert [batch(old, [put("k")], {"Idempotency-Key": "k"})[0]["body"]["version"] for _ in range(2)] == [1, 1]
-
-
 def test_the_header_can_have_the_longest_key(client, name):
     responses = [batch(client, [put(name)], {"Idempotency-Key": name.ljust(254, "x") + last})[0] for last in "aba"]
     assert [each["body"]["version"] for each in responses] == [1, 2, 1]

@@ -38,12 +38,6 @@ def test_weekday_numbers_in_quartz_syntax_cause_a_warning(client, cron, warns):
     assert ("Quartz" in body.get("warning", "")) == ("Coord-Warning" in headers) == warns
 
 
-def test_whole_steps_and_years_need_level_10(client, own_node):
-    old = own_node("--max-level", "9")
-    assert put(old, "@daily")[0] == 201
+def test_whole_steps_and_years_are_accepted(client):
     for cron in "0 */24 * * *", "*/60 * * * *", "0 15 10 ? * MON-FRI *":
         assert put(client, cron)[2]["cron"] == cron
-        steps = [{"op": "schedule.put", "schedule": "s", "queue": "q", "cron": cron}]
-        for _, _, problem in (put(old, cron), old.request("PATCH", "/v1/schedules/dialect", {"cron": cron}),
-                              old.request("POST", "/v1/txn", {"then": steps})):
-            assert (problem["code"], problem["needs_level"]) == ("cluster_level", 10)

@@ -39,12 +39,3 @@ def test_a_backoff_factor_may_be_a_fraction(client):
         client.request("POST", f"{queue}/redrive?state=scheduled")
     status, _, problem = client.request("PATCH", f"{queue}?backoff_factor=0.5")
     assert status == 400 and "from 1 to 10" in problem["detail"]
-
-
-def test_loads_are_rounded_up_below_level_5(own_node):
-    """The Raft leader receives a heartbeat's numbers in this form, and an older version would misread a fraction."""
-    node, path = own_node("--max-level", "4"), "/v1/groups/g/members/m"
-    token = node.request("PUT", f"{path}?ttl=5m")[2]["token"]
-    assert node.request("POST", f"{path}/heartbeat", {"token": token, "load": 0.35, "inflight": 2, "capacity": 2.5})[0] == 200
-    shown = node.request("GET", path)[2]
-    assert (shown["load"], shown["inflight"], shown["capacity"]) == (1, 2, 3)

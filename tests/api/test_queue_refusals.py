@@ -262,13 +262,3 @@ def test_a_stale_fence_stops_any_write(client, q):
     refused(client, "POST", f"{q}/tasks", 412, "fenced", [{}], fence)
     refused(client, "POST", f"{q}/claim", 412, "fenced", None, fence)
     assert client.request("POST", f"{q}/tasks", [{}], {"Coord-Fence": f"{name}:{token}"})[0] == 201
-
-
-def test_a_priority_above_15_needs_level_7(own_node):
-    old, task, schedule = own_node("--max-level", "6"), {"priority": 16}, {"queue": "q", "every": "1h", "priority": 15}
-    steps = [{"op": "queue.enqueue", "queue": "q", **task}]
-    assert old.request("PUT", "/v1/schedules/s", schedule)[0] == 201
-    for method, path, body in (("POST", "queues/q/tasks", task), ("POST", "queues/q/tasks", [{}, task]),
-                               ("PUT", "schedules/s", schedule | task), ("PATCH", "schedules/s", task),
-                               ("POST", "txn", {"then": steps}), ("POST", "leases", {"on_expire": steps})):
-        assert old.request(method, f"/v1/{path}", body)[2].get("code") == "cluster_level", (method, path, body)

@@ -338,64 +338,27 @@ def test_a_truncated_replay_shows_which_branch_ran(client, retry, name, branch):
     assert client.request("GET", f"/v1/counters/{name}")[2]["value"] == 1
 
 
-def use_up_space_for_large_responses(node):
-    assert node.request("PUT", "/v1/kv/large", b"x" * (MIB - 500))[0] == 201
-    for number in range(64):
-        assert keyed(node, f"k{number}", "/v1/txn", {"then": [{"op": "kv.get", "key": "large"}]})[0] == 200
+def displace_the_oldest_claims(node):
+    """Later claims of the same queue take all the space for large responses."""
+    for number in range(68):
+        assert node.request("POST", "/v1/queues/q/tasks", {"payload": "x" * 1_000_000})[0] == 201
+        assert keyed(node, f"k{number}", "/v1/queues/q/claim?worker=other&ttl=1h")[2]["tasks"]
 
 
 def test_a_truncated_replay_of_a_claim_has_its_lease_and_no_empty_list(tmp_path):
-    with Node(tmp_path / "data", "--max-level", "6") as full:
-        use_up_space_for_large_responses(full)
-        assert full.request("POST", "/v1/queues/q/tasks", {"payload": "x" * 50_000})[0] == 201
-        first, again = (keyed(full, "claim", "/v1/queues/q/claim?worker=w") for _ in range(2))
-        assert again[2]["response_truncated"] and "tasks" not in again[2] and again[2]["lease"] == first[2]["lease"]
-        assert keyed(full, "claim", "/v1/queues/q/claim?worker=w", Accept="text/plain")[2]["response_truncated"]
-        assert full.request("DELETE", f"/v1/leases/{again[2]['lease']}")[0] < 300
-        problem(keyed(full, "claim", "/v1/queues/q/claim?worker=w"), 410, "lease_over")
-        assert len(full.request("POST", "/v1/queues/q/claim?worker=w")[2]["tasks"]) == 1
-
-
-def test_below_level_5_a_truncated_replay_has_only_the_marker(tmp_path):
-    with Node(tmp_path / "data", "--max-level", "4") as old:
-        use_up_space_for_large_responses(old)
-        for _ in range(2):
-            again = keyed(old, "txn", "/v1/txn", {"then": [{"op": "kv.get", "key": "large"}]})
-        assert (again[0], again[2]) == (200, {"response_truncated": True})
-
-
-def test_the_longest_join_and_lease_responses_are_never_truncated(tmp_path):
-    """The command line relies on this. If the responses counted as large, 40 of them would use up the remaining space."""
-    requests = [("PUT", f"/v1/groups/{'g' * 255}/members/{'m' * 128}"), ("POST", f"/v1/leases?owner={'o' * 255}")]
-    with Node(tmp_path / "data", "--max-level", "4") as old:
-        use_up_space_for_large_responses(old)
-        for method, path in requests:
-            for number in range(40):
-                first, again = (keyed(old, f"{method}{number}", path, None, method) for _ in range(2))
-                assert replayed(again) and again[2].keys() == first[2].keys() and again[2]["lease"]
-
-
-@pytest.mark.parametrize("level", ["4", "5"])
-def test_the_advice_for_a_truncated_claim_assumes_nothing(tmp_path, level):
-    with Node(tmp_path / "data", "--max-level", level) as full:
-        use_up_space_for_large_responses(full)
-        assert full.request("POST", "/v1/queues/q/tasks", {"payload": "x" * 50_000})[0] == 201
+    path = "/v1/queues/q/claim?worker=w&ttl=1h"
+    with Node(tmp_path / "data") as full:
+        assert full.request("POST", "/v1/queues/q/tasks", [{"payload": "x" * 50_000}] * 2)[0] < 300
         key = tool(full, "idempotency_key_create")["idempotency_key"]
-        first, again = (tool(full, "queue_claim", queue="q", worker="w", idempotency_key=key) for _ in range(2))
-        assert first["tasks"] and again["response_truncated"]
-        assert "missing field is unknown" in again["next"]
-        assert full.request("POST", "/v1/queues/q/tasks", {"payload": "x" * 50_000})[0] == 201
-        invented = [tool(full, "queue_claim", queue="q", idempotency_key="claim").get("code") for _ in range(2)]
-        assert invented == [None, "already_succeeded"]
+        first = keyed(full, "claim", path)
+        assert tool(full, "queue_claim", queue="q", worker="agent", ttl="1h", idempotency_key=key)["tasks"]
+        displace_the_oldest_claims(full)
 
-
-def test_a_truncated_grant_with_the_longest_name_is_still_checked(tmp_path):
-    path, body = f"/v1/elections/{'e' * 255}/campaign", {"candidate": "c" * 255, "value": "v" * 4000}
-    with Node(tmp_path / "data", "--max-level", "6") as full:
-        use_up_space_for_large_responses(full)
-        for number in range(20):  # These responses take the space that is still left.
-            assert keyed(full, f"rest{number}", f"/v1/elections/{number}/campaign", body)[0] == 201
-        first, again = (keyed(full, "campaign", path, body) for _ in range(2))
-        assert again[2]["response_truncated"] and "value" not in again[2] and again[2]["token"] == first[2]["token"]
-        assert full.request("POST", path.replace("campaign", f"resign?token={first[2]['token']}"))[0] < 300
-        problem(keyed(full, "campaign", path, body), 410, "lease_over")
+        advice = tool(full, "queue_claim", queue="q", worker="agent", ttl="1h", idempotency_key=key)
+        assert advice["response_truncated"] and "missing field is unknown" in advice["next"]
+        again = keyed(full, "claim", path)
+        assert again[2]["response_truncated"] and "tasks" not in again[2] and again[2]["lease"] == first[2]["lease"]
+        assert keyed(full, "claim", path, Accept="text/plain")[2]["response_truncated"]
+        assert full.request("DELETE", f"/v1/leases/{again[2]['lease']}")[0] < 300
+        problem(keyed(full, "claim", path), 410, "lease_over")
+        assert len(full.request("POST", "/v1/queues/q/claim?worker=w")[2]["tasks"]) == 1

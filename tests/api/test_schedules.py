@@ -43,14 +43,6 @@ def test_max_attempts_limits_the_tasks(client, name):
     assert client.request("PATCH", path, {"max_attempts": None})[2]["max_attempts"] is None
 
 
-def test_max_attempts_needs_level_6(own_node):
-    with own_node("--max-level", "5").client() as client:
-        view = put(client, "s", "queue=q&every=1d")
-        for method in ("PUT", "PATCH"):
-            assert client.request(method, "/v1/schedules/s?queue=q&every=1d&max_attempts=1")[2]["code"] == "cluster_level"
-            assert client.request(method, "/v1/schedules/s", view)[0] == 200
-
-
 def test_201_200_all_of_it(client, name):
     config = {"queue": "reports", "cron": "*/5 9-17 * * mon-fri", "time_zone": "Europe/Berlin", "payload": {"a": [1]},
               "priority": 3, "key": "k", "group": "g", "ttl": "1h", "timeout": "10m", "overlap": "queue_one",

@@ -87,12 +87,3 @@ def test_anything_but_a_small_object_of_strings_is_rejected(client, name, header
 def test_a_query_parameter_must_be_valid_json(client, name, text):
     status, _, problem = client.request("POST", f"/v1/queues/{name}/tasks?headers={quote(text)}")
     assert status == 400 and "headers must be" in problem["detail"], problem
-
-
-def test_they_need_level_6(own_node):
-    with own_node("--max-level", "5").client() as client:
-        call(client, "POST", "queues/q/tasks", {"headers": {}})
-        for method, path, body in [("POST", "queues/q/tasks", {"headers": HEADERS}),
-                                   ("POST", "queues/q/tasks", [{"headers": HEADERS}]),
-                                   ("PUT", "schedules/s", {"queue": "q", "every": "1d", "headers": HEADERS})]:
-            assert client.request(method, "/v1/" + path, body)[2]["code"] == "cluster_level"

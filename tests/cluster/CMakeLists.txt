@@ -58,9 +58,7 @@ foreach(function coord_apply coord_query txn_read activity_set_primitive activit
 endforeach()
 target_link_libraries(coordd_faulty PRIVATE daemon)
 
-list(TRANSFORM released_versions REPLACE "(.+)" "${released_builds}/\\1/build/coordd" OUTPUT_VARIABLE released)
-list(JOIN released ":" released)
-list(APPEND cluster_environment "TEST_RELEASED=${released}"
+list(APPEND cluster_environment "TEST_RELEASED=${released_programs}"
   "TEST_NEXT=$<TARGET_FILE:coordd_next>" "TEST_ODD=$<TARGET_FILE:coordd_odd>" "TEST_FAULTY=$<TARGET_FILE:coordd_faulty>")
 
 add_pytests(cluster full nodes QUICK smoke FIXTURE released ENVIRONMENT ${cluster_environment})

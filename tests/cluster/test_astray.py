@@ -3,9 +3,9 @@
 import time
 from datetime import datetime
 
-from tests.support.clocks import DAY, lead, level_3, needs_clock_shim, off_s, state, with_one_ahead
+from tests.support.clocks import DAY, lead, needs_clock_shim, off_s, state, with_one_ahead
 from tests.support.node import until
-from tests.support.releases import RELEASED, SHIPPED, needs_released, run, swap
+from tests.support.releases import FIRST_RELEASE, needs_released, restart_all, run
 
 pytestmark = needs_clock_shim
 
@@ -14,16 +14,14 @@ pytestmark = needs_clock_shim
 def test_a_cluster_that_was_led_astray_finds_back(tmp_path):
     """The released version takes over the clock of whoever leads, two days ahead here, and keeps it."""
     cluster, ahead = with_one_ahead(tmp_path, 2 * DAY)
-    with run(RELEASED, cluster.start):
+    with run(FIRST_RELEASE, cluster.start):
         lead(cluster, "n3")
         until(lambda: off_s(cluster["n1"]) > 2 * DAY - 10, "all are ahead")
         node = cluster["n1"]
         assert node.request("PUT", "/v1/schedules/hourly", {"queue": "h", "cron": "@hourly"})[0] == 201
         assert node.request("PUT", "/v1/schedules/often", {"queue": "o", "every": "2s", "overlap": "allow"})[0] == 201
         later = node.request("POST", "/v1/queues/q/tasks", {"payload": 1, "delay": "3h"})[2]["id"]
-        for name in ("n1", "n2", "n3"):
-            swap(cluster, name, SHIPPED)
-        level_3(cluster)
+        restart_all(cluster)
         node = cluster["n1"]
         until(lambda: abs(off_s(node)) < 5, "it is right again")
 

@@ -15,7 +15,6 @@ import pytest
 
 from tests.support.crashes import faulty, functions, logged_record, parse, records
 from tests.support.node import BROKEN, Node, binary, until
-from tests.support.releases import RELEASES, needs_released, run
 
 PRODUCT = binary()
 CAUSES = {"assert": "invariant broken at", "segfault": "SIGSEGV", "overflow": "SIGSEGV", "loop": "endless loop"}
@@ -193,16 +192,19 @@ def test_a_loop_that_is_killed_early_leaves_evidence(node: Node) -> None:
     assert int(evidence["possibly_applied"]) == int(evidence["crashed_at"]) - 1
 
 
-@needs_released
 def test_an_older_version_that_responded_and_was_killed_casts_doubt(node: Node) -> None:
-    node.flags += ["--max-level", "8"]
+    """Versions before 0.9 keep the mark of the applied entries, and write a newline into LOCK."""
     crash(node, "assert:counter.add")
     node.environment["TEST_FAULT"] = "oom:counter.add"
     assert ended(node.launch()) == -signal.SIGKILL
     index = int(inspect(node)["crashed_at"])
-    state = {file: file.read_bytes() for file in node.data.glob("state-*/*")}
-    assert run(RELEASES[7], node.start).request("POST", ADD)[2]["value"] == 2
+    state = {file: file.read_bytes() for file in [*node.data.glob("state-*/*"), node.data / ".applied"]}
+    del node.environment["TEST_FAULT"]
+    assert node.start().request("POST", ADD)[2]["value"] == 2
     node.kill9()
+    with open(node.data / "LOCK", "r+b") as lock:
+        lock.seek(10)
+        lock.write(b"\n")
     for file, contents in state.items():  # The kill must come before a commit of the state.
         file.write_bytes(contents)
     node.environment["TEST_FAULT"] = "assert:counter.add"

@@ -12,7 +12,7 @@ from tests.support.cluster import STEADY, Cluster
 from tests.support.cluster_state import subjects
 from tests.support.mounts import fill, founding, mounted
 from tests.support.node import Node, binary, until
-from tests.support.releases import RELEASES, SHIPPED, SHIPPED_LEVEL, level, needs_released, restart, run
+from tests.support.releases import SHIPPED_LEVEL, level
 
 ADMIN = "a" * 44
 
@@ -118,18 +118,6 @@ def test_a_node_reports_the_certificate_and_the_rejections_of_another(tmp_path):
         until(lambda: cluster.ask("n2", "GET", "/v1/kv/k")[0] == 429, "a rejection")
         assert "client_requests_per_second" in str(wait_problem(cluster, "n1", "clients_rejected", "n2"))
         assert "expires in 2d 23h" in str(wait_problem(cluster, "n1", "certificate_expiring", "n3"))
-
-
-@needs_released
-def test_one_upgraded_follower_diagnoses_an_older_cluster(tmp_path):
-    with run(RELEASES[4], lambda: Cluster(tmp_path, 3, *STEADY).start()) as cluster:
-        until(lambda: "too old" in command([cluster["n1"]], "doctor").stderr, "doctor has no diagnosis", pause_s=0.1)
-        restart(cluster, "n2", SHIPPED, {})
-        cluster.make_leader("n1")
-        cluster.kill9("n3")
-        wait_problem(cluster, "n2", "member_down", "n3")
-        done = command([cluster["n1"], cluster["n2"]], "doctor", "--json")
-        assert done.returncode == 1 and "n3" in subjects(json.loads(done.stdout), "member_down")
 
 
 def test_a_team_sees_only_its_own_problems(secured):

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.cluster import STEADY, Cluster
 from tests.support.node import Node, binary, until
-from tests.support.releases import RELEASES, SHIPPED, needs_released, run, swap
+from tests.support.releases import LAST_RELEASE, RELEASES, SHIPPED, needs_released, run, swap
 
 RESIDENT = 10_000  # thresholds.resident_leases
 KEYS = RESIDENT + 3000
@@ -79,7 +79,7 @@ def test_dormant_leases_survive_a_failover(tmp_path: Path) -> None:
 
 @needs_released
 def test_a_rolling_upgrade_keeps_every_lease(tmp_path: Path) -> None:
-    with run(RELEASES[8], lambda: Cluster(tmp_path, 3).start()) as cluster:
+    with run(LAST_RELEASE, lambda: Cluster(tmp_path, 3).start()) as cluster:
         fill(cluster["n1"], KEYS, "7d")
         sent = time.monotonic()
         idle, renewed = (call(cluster["n1"], "POST", "leases?ttl=7d")["lease"] for _ in range(2))
@@ -92,13 +92,13 @@ def test_a_rolling_upgrade_keeps_every_lease(tmp_path: Path) -> None:
         assert len(set(listed(cluster[follower]))) == KEYS + 2
 
 
+@needs_released
 def test_the_leases_of_level_9_become_dormant_and_a_recovery_restores_their_ttl(tmp_path: Path) -> None:
     data = tmp_path / "data"
-    with Node(tmp_path, "--max-level", "9", data=data) as node:
+    with run(RELEASES[8], Node(tmp_path, data=data).start) as node:
         fill(node, KEYS, "7d")
         lease = call(node, "POST", "leases?ttl=7d")["lease"]
         until(lambda: remaining_ms(node, lease) < WEEK_MS - 1000, "the lease has aged", pause_s=0.1)
-        assert resource(node)["used"] > KEYS
     with Node(tmp_path, data=data) as node:
         until(lambda: remaining_ms(node, lease) < WEEK_MS - 2000, "the lease has aged", pause_s=0.1)
         await_dormancy(node)
@@ -113,10 +113,10 @@ def test_the_leases_of_level_9_become_dormant_and_a_recovery_restores_their_ttl(
 @pytest.mark.expects("overloaded")
 def test_a_full_leader_rejects_new_leases_and_renews_the_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Node, "launcher", ("prlimit", f"--data={320 << 20}"))
-    with Cluster(tmp_path, 3, *STEADY, "--max-level", "9") as cluster:
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
         leader, follower, _ = cluster.roles()
         lease = call(cluster[follower], "POST", "leases?ttl=1h")["lease"]
-        fill(cluster[leader], resource(cluster[leader])["limit"] // 1000 * 1000 + 1000, "7d")
+        fill(cluster[leader], resource(cluster[leader])["limit"] // 1000 * 1000 + 1000, "1m")  # These never become dormant.
         for name in leader, follower:
             status, _, problem = cluster[name].request("PUT", "/v1/kv/more?ttl=1h", "x")
             assert (status, problem["resource"]) == (503, "leases")

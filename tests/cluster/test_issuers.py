@@ -2,7 +2,7 @@
 
 from tests.support.cluster import STEADY, Cluster
 from tests.support.issuer import Issuer
-from tests.support.node import Client, Node, read_answer, until
+from tests.support.node import Client, read_answer, until
 
 ADMIN = "an-admin-token-for-tests"
 REQUESTS = [("GET", "/v1/locks/a", 200), ("POST", "/v1/locks/a/acquire?ttl=1h&mode=shared", 201)]
@@ -61,15 +61,3 @@ def test_no_node_writes_a_rejected_private_key(tmp_path):
         assert cluster[follower].request("PUT", "/v1/kv/last", "the-last-write")[0] == 201
         written = b"".join(path.read_bytes() for path in tmp_path.rglob("*") if path.is_file() and "ballast" not in path.name)
         assert b"the-last-write" in written and secret.encode() not in written
-
-
-def test_keys_can_be_rotated_while_the_cluster_is_at_level_5(tmp_path):
-    path = "/v1/auth/issuers/ci"
-    with Node(tmp_path, "--max-level", "5") as node:
-        assert node.request("PUT", "/v1/auth/policies/locks", {"rules": []})[0] == 200
-        assert node.request("PUT", path, Issuer(tmp_path).settings("locks"))[0] == 200
-        rotated = node.request("GET", path)[2] | {"keys": [Issuer(tmp_path, kid="two").jwk]}
-        status, _, answer = node.request("PUT", path, rotated)
-        assert status == 200 and "revision: not checked" in answer["warning"]
-        assert node.request("POST", "/v1/txn", {"then": [{"op": "issuer.put"} | rotated]})[0] == 200
-        assert node.request("PUT", path, rotated | {"keys": [Issuer(tmp_path, "ES384").jwk]})[0] == 422

@@ -29,9 +29,9 @@ def test_the_error_of_an_unconfirmed_change_does_not_mention_a_lease(tmp_path):
         assert status in (503, 504) and "lease" not in problem["detail"], problem
 
 
-@pytest.mark.parametrize("voters, kind", [(4, "oldest level"), (2, "secured")])
+@pytest.mark.parametrize("voters, kind", [(4, "open"), (2, "secured")])
 def test_any_node_takes_the_removal_that_restores_the_quorum(tmp_path, voters, kind):
-    flags = {"oldest level": ("--max-level", "1"), "secured": admin_token_flags(tmp_path, TOKEN)}[kind]
+    flags = admin_token_flags(tmp_path, TOKEN) if kind == "secured" else ()
     headers = ADMIN if kind == "secured" else None
     with Cluster(tmp_path, voters, *PATIENT, *flags) as cluster:
         leader, *others = cluster.roles()

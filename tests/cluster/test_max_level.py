@@ -8,7 +8,7 @@ from tests.support.cluster_state import has_all, write_much, write_past_a_digest
 from tests.support.history_keys import KeyLoad
 from tests.support.history_queues import QueueLoad
 from tests.support.node import Node, until
-from tests.support.releases import RELEASES, SHIPPED, SHIPPED_LEVEL, launch, level, needs_released, restart, run
+from tests.support.releases import NEXT, NEXT_LEVEL, RELEASES, SHIPPED, SHIPPED_LEVEL, launch, level, needs_released, restart, run
 
 OLD_LEVEL = SHIPPED_LEVEL - 1
 LIMITED = {"COORDD_MAX_LEVEL": str(OLD_LEVEL)}
@@ -69,24 +69,18 @@ def test_all_nodes_roll_back_after_a_full_upgrade(tmp_path):
 
 
 def test_a_new_cluster_rises_to_the_limit_and_never_goes_back(tmp_path):
-    with Node(tmp_path, "--max-level", "4") as node:
-        until(lambda: node.request("GET", "/v1/cluster")[2]["level"] == 4, "the level has risen to the limit")
-        status, _, problem = node.request("DELETE", "/v1/auth/issuers/a")
+    with run(NEXT, Node(tmp_path, "--max-level", str(SHIPPED_LEVEL)).start) as node:
+        status, _, problem = until(lambda: (response := node.request("POST", "/v1/next/a"))[0] != 503 and response, "it serves")
         assert (status, problem["code"]) == (409, "cluster_level") and "--max-level" in problem["detail"]
-        assert "\ncoordd_cluster_level 4\n" in node.request("GET", "/metrics")[2]
-    with Node(tmp_path, "--max-level", "99") as node:
-        until(lambda: node.request("GET", "/v1/cluster")[2]["level"] == SHIPPED_LEVEL, "the level has risen")
-    node = Node(tmp_path, "--max-level", "4")
-    node.launch()
-    assert node.wait_exit() == 2 and f"already at level {SHIPPED_LEVEL}" in node.log_text()
+        assert f"\ncoordd_cluster_level {SHIPPED_LEVEL}\n" in node.request("GET", "/metrics")[2]
+    with run(NEXT, Node(tmp_path, "--max-level", "99").start) as node:
+        until(lambda: node.request("GET", "/v1/cluster")[2]["level"] == NEXT_LEVEL, "the level has risen")
+    node = run(NEXT, Node(tmp_path, "--max-level", str(SHIPPED_LEVEL)).launch)
+    assert node.wait_exit() == 2 and f"already at level {NEXT_LEVEL}" in node.log_text()
 
 
-def test_queues_at_level_6(tmp_path):
-    with Node(tmp_path, "--max-level", "6") as node:
-        until(lambda: node.request("GET", "/v1/cluster")[2]["level"] == 6, "the level has risen to the limit")
-        for path in ("claims?queues=a,b", "queues/a/next?claim.queues=a,b", "queues/a/tasks/1/fail?token=1&error=" + "x" * 1025):
-            assert node.request("POST", f"/v1/{path}")[2]["code"] == "cluster_level"
-        task = node.request("POST", "/v1/queues/a/tasks")[2]["id"]
-        subprocess.run([SHIPPED, "work", "a", "--endpoints", f"127.0.0.1:{node.port}", "--tasks", "1", "--",
-                        "sh", "-c", "seq 9999; exit 1"], check=True, timeout=60)
-        assert node.request("GET", f"/v1/queues/a/tasks/{task}")[2]["error"].endswith("9998\n9999")
+def test_a_limit_that_is_left_from_an_earlier_upgrade_is_explained(tmp_path):
+    (tmp_path / "settings").write_text(f"max-level = {OLD_LEVEL - 1}\n")
+    node = Node(tmp_path, "--config", "settings").launch()
+    assert node.wait_exit() == 2 and "removing the setting raises the level permanently" in node.log_text()
+    assert not node.data.exists()

@@ -9,7 +9,7 @@ from tests.cluster.conftest import PACE, SLOW, Load, hold, holds, refused, works
 from tests.support.cluster import STEADY, Cluster, free_ports
 from tests.support.cluster_state import REMOVED, VOTERS, has_all, remove, write_much
 from tests.support.node import until
-from tests.support.releases import RELEASES, needs_released, run
+from tests.support.releases import LAST_RELEASE, needs_released, run
 
 
 def role(cluster, name, at=None):
@@ -151,9 +151,8 @@ def test_refusals(calm):
 
 
 @needs_released
-@pytest.mark.parametrize("release", RELEASES[4:])
-def test_changes_between_versions(tmp_path, release):
-    with run(release, lambda: Cluster(tmp_path, 3, *STEADY).start()) as cluster:
+def test_changes_between_versions(tmp_path):
+    with run(LAST_RELEASE, lambda: Cluster(tmp_path, 3, *STEADY).start()) as cluster:
         old, new, _ = cluster.roles()
         cluster.stop(new)
         cluster.restart(new)  # It now runs this version.

@@ -1,7 +1,6 @@
 """A retry with a higher Coord-Attempt takes over the wait of an earlier attempt, at any node."""
 
 import json
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -93,9 +92,3 @@ def test_an_invalid_number_is_rejected(shared: Cluster, value: str) -> None:
     status, _, problem = shared["n1"].request("POST", "/v1/locks/a/acquire", None, headers)
     assert status == 400
     assert "Coord-Attempt" in problem["detail"]
-
-
-def test_level_8_ignores_the_number(tmp_path: Path) -> None:
-    with Cluster(tmp_path, 3, "--max-level", "8") as cluster, send(cluster["n1"], "queues/q/claim?wait=10m", "k", 1):
-        await_claims(cluster["n1"], "q", 1)
-        assert receive(send(cluster["n2"], "queues/q/claim?wait=10m", "k", 2))["code"] == "duplicate_in_flight"

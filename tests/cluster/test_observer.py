@@ -3,9 +3,7 @@
 import re
 
 from tests.cluster.conftest import hold, holds
-from tests.support.cluster import STEADY, Cluster
 from tests.support.node import until
-from tests.support.releases import RELEASES, needs_released, run
 
 NO_EFFECT = "--observer has no effect"
 
@@ -36,16 +34,3 @@ def test_an_observer_serves_and_is_not_promoted(cluster):
     cluster.restart("n4")
     until(lambda: NO_EFFECT in cluster["n4"].log_text(), "the voter warns about the flag")
     assert cluster.member("n4")["role"] in ("follower", "leader")
-
-
-@needs_released
-def test_a_released_cluster_does_not_take_an_observer_for_a_voter(tmp_path):
-    with run(RELEASES[5], lambda: Cluster(tmp_path, 1, *STEADY).start()) as cluster:
-        cluster.join("o1", "n1", "--observer")
-        until(lambda: "--observer needs a member of version" in cluster["o1"].log_text(), "it says what it waits for")
-        cluster.join("n2", "n1")
-        until(lambda: (cluster.member("n2", at="n1") or {}).get("role") == "follower", "n2 votes", pause_s=0.02)
-        assert (cluster.member("o1", at="n1") or {"role": "observer"})["role"] == "observer"
-        cluster.stop("n1")
-        cluster.restart("n1")  # It now runs this version.
-        until(lambda: (cluster.member("o1", at="n1") or {}).get("role") == "observer", "o1 is added", pause_s=0.02)

@@ -4,7 +4,7 @@ import shutil
 import subprocess
 
 from tests.cluster.conftest import PACE, acquire, refused
-from tests.support.cluster import Cluster, free_ports
+from tests.support.cluster import STEADY, Cluster, LongAddresses, free_ports, long_address
 from tests.support.cluster_state import VOTERS, remove
 from tests.support.node import Node, binary, until
 
@@ -108,12 +108,14 @@ def test_a_copy_beside_its_original_is_refused_by_name(cluster, tmp_path):
     port = free_ports(1)[0]
     twin = Node(tmp_path / "twin", "--name", "n2", "--peer-listen", f"127.0.0.1:{port}",
                 "--cluster-secret-file", str(cluster.secret), data=copy)
+    if isinstance(cluster, LongAddresses):
+        twin.flags += ["--advertise-peer", long_address(port)]
     twin.launch()
     for number in range(20):
         put(cluster, "n2", str(number))
     assert twin.wait_exit() == 1
     log = twin.log_text()
-    assert TWIN in log and cluster.address("n2") in log, log
+    assert TWIN in log and cluster.address("n2")[:60] in log, log
     assert "name=n2" in cluster["n1"].log_text() and "is already running" in cluster["n1"].log_text()
     assert cluster.member("n2")["peer"] == cluster.address("n2")  # it was never taken for one that moved
     assert cluster["n2"].process.poll() is None and cluster.standing("n2") == (leader, term)
@@ -132,3 +134,13 @@ def test_a_directory_moves_with_its_node(quick, tmp_path):
     cluster.kill9("n3")  # it votes
     cluster.wait_leader()
     until(lambda: cluster.ask("n1", "PUT", "/v1/kv/k", body="x")[0] in (200, 201), "n1 and n2 go on", pause_s=0.01)
+
+
+def test_an_older_copy_is_found_with_long_addresses(tmp_path):
+    with LongAddresses(tmp_path, 3, *PACE) as cluster:
+        test_an_older_copy_of_a_member_does_not_vote(cluster, tmp_path)
+
+
+def test_a_copy_beside_its_original_is_refused_with_long_addresses(tmp_path):
+    with LongAddresses(tmp_path, 3, *STEADY) as cluster:
+        test_a_copy_beside_its_original_is_refused_by_name(cluster, tmp_path)

@@ -1,4 +1,4 @@
-"""Upgrades a cluster of each released version node by node under load, including one rollback."""
+"""Upgrades a cluster node by node under load, including one rollback: from the last release, and to an imagined next one."""
 
 import itertools
 import threading
@@ -6,15 +6,16 @@ import time
 
 import pytest
 
-from tests.cluster.conftest import SLOW, Load
-from tests.support.cluster import Cluster
+from tests.cluster.conftest import SLOW, Load, hold
+from tests.support.cluster import Cluster, LongAddresses
 from tests.support.cluster_state import write_past_a_digest
 from tests.support.election_clients import Candidate
 from tests.support.history import Caller
 from tests.support.history_keys import KeyLoad
 from tests.support.history_queues import QueueLoad
 from tests.support.node import until
-from tests.support.releases import LEVELS, NEXT, NEXT_LEVEL, RELEASED, RELEASES, TOO_OLD, level, needs_released, run, swap
+from tests.support.releases import (LAST_RELEASE, NEXT, NEXT_LEVEL, SHIPPED, SHIPPED_LEVEL, TOO_OLD, level, needs_released, run,
+                                    swap)
 from tests.support.watch_clients import Follower, Writer, judge
 
 FAILOVER_S = 30.0 if SLOW else 5.0  # of a cluster with the default timings on a busy machine
@@ -57,6 +58,20 @@ class Steady(Client):
             assert time.monotonic() - begun < 60, "nobody writes any more"
         self.longest_s = max(self.longest_s, time.monotonic() - begun)
         self.writes += 1
+
+
+class Holder(Client):
+    """Renews one lock with the default TTL, and must never lose it."""
+
+    def __init__(self, cluster):
+        super().__init__(cluster)
+        self.token, self.renewals = hold(cluster, "n1", "held", "15s"), 0
+
+    def round(self):
+        reply = self.caller.call(next(self.nodes), "POST", f"/v1/locks/held/renew?token={self.token}", timeout_s=1.0)
+        assert reply.status == 200 or reply.unknown or reply.not_applied, reply.answer
+        self.renewals += reply.status == 200
+        self.ending.wait(0.2)
 
 
 class Eager(Client):
@@ -102,54 +117,57 @@ def check_refusals(refused, old):
 
 
 @needs_released
-@pytest.mark.parametrize("first, old", [
-    pytest.param(first, old, marks=() if (first == "followers") == (old % 3 == 0) else pytest.mark.campaign)
-    for old in LEVELS for first in ("leader", "followers")])
-def test_rolling_upgrade_under_traffic(tmp_path_factory, first, old):
+@pytest.mark.parametrize("first, kind, new", [("leader", Cluster, SHIPPED_LEVEL), ("followers", LongAddresses, SHIPPED_LEVEL),
+                                              ("leader", Cluster, NEXT_LEVEL)])
+def test_rolling_upgrade_under_traffic(tmp_path_factory, first, kind, new):
     """A busy machine can stall one write, so the upgrade is repeated if writes were interrupted for too long."""
     gaps_s = []
     while not gaps_s or gaps_s[-1] >= FAILOVER_S:
         assert len(gaps_s) < 2, f"the longest writes of both upgrades took {gaps_s} s"
-        gaps_s.append(upgrade_under_traffic(tmp_path_factory.mktemp("upgrade"), first, old))
+        gaps_s.append(upgrade_under_traffic(tmp_path_factory.mktemp("upgrade"), first, kind, new))
 
 
-def upgrade_under_traffic(tmp_path, first, old):
+def upgrade_under_traffic(tmp_path, first, kind, new):
     """Returns the longest time that one write took, in seconds."""
-    released = RELEASES[old - 1]
-    with run(released, lambda: Cluster(tmp_path, 3).start()) as cluster:
+    old, has_new_operation = new - 1, new == NEXT_LEVEL
+    released, program = (SHIPPED, NEXT) if has_new_operation else (LAST_RELEASE, SHIPPED)
+    with run(released, lambda: kind(tmp_path, 3).start()) as cluster:
         names, terms = list(cluster.nodes), []
         candidates = [Candidate(cluster, number, terms, ttl_s=2.0, pause_s=0.1) for number in range(2)]
         with Follower(cluster, names, "sse", 0) as follower:
-            with Steady(cluster) as steady, Eager(cluster) as eager, Load(cluster, count=3, think_s=0.05) as locks, \
+            with Steady(cluster) as steady, Holder(cluster) as holder, Eager(cluster) as eager, \
+                    Load(cluster, count=3, think_s=0.05) as locks, \
                     QueueLoad(cluster, makers=1, workers=2, maker_pause_s=0.1) as tasks, \
                     KeyLoad(cluster, count=2, think_s=0.05) as keys, Writer(cluster, names, pause_s=0.02) as writer:
                 for candidate in candidates:
                     candidate.start()
 
                 def go_on():
-                    before = len(terms)
+                    before, renewals = len(terms), holder.renewals
                     locks.goes_on(5)
                     tasks.goes_on(5)
                     keys.goes_on(5)
                     writer.more(10)
+                    until(lambda: holder.renewals > renewals or holder.error, "another renewal", pause_s=0.01)
                     until(lambda: len(terms) > before or any(c.failure for c in candidates), "another term", pause_s=0.01)
 
                 go_on()
                 leader = cluster.wait_leader()
                 order = sorted(names, key=lambda name: (name == leader) == (first == "followers"))
                 for name in order[:2]:
-                    swap(cluster, name, NEXT)
+                    swap(cluster, name, program)
                     go_on()
                 assert cluster.wait_view(order[0])["level"] == old
                 write_past_a_digest(cluster, order[0])  # Nodes of both versions compare their states.
                 swap(cluster, order[1], released)  # the way back is open until the last one is upgraded
                 go_on()
-                swap(cluster, order[1], NEXT)
-                until(lambda: len(eager.refused) > 3, "what is new is refused", pause_s=0.01)
+                swap(cluster, order[1], program)
+                until(lambda: len(eager.refused) > 3 or not has_new_operation, "what is new is refused", pause_s=0.01)
                 assert not eager.counts and not eager.locked
-                swap(cluster, order[2], NEXT)
-                until(lambda: all(level(cluster, name) == NEXT_LEVEL for name in names), "the level has risen", pause_s=0.01)
-                until(lambda: len(eager.counts) > 3 and eager.locked, "what is new works", pause_s=0.01)
+                swap(cluster, order[2], program)
+                until(lambda: all(level(cluster, name) == new for name in names), "the level has risen", pause_s=0.01)
+                until(lambda: (len(eager.counts) > 3 and eager.locked) or not has_new_operation, "what is new works",
+                      pause_s=0.01)
                 go_on()
                 for candidate in candidates:
                     candidate.ending.set()
@@ -158,22 +176,22 @@ def upgrade_under_traffic(tmp_path, first, old):
                     assert candidate.failure is None
             follower.reaches(max(writer.done))
         judge(follower, writer)
-        check_refusals(eager.refused, old)
-        assert eager.counts == sorted(set(eager.counts)) and eager.counts[-1] <= len(eager.counts) + eager.open
+        if has_new_operation:
+            check_refusals(eager.refused, old)
+            assert eager.counts == sorted(set(eager.counts)) and eager.counts[-1] <= len(eager.counts) + eager.open
         print(f"{first} first, from level {old}: longest gap of writes {steady.longest_s:.3f} s in {steady.writes}; "
               f"{len(eager.refused)} refused, {len(terms)} terms")
-        refuse_old(cluster, released)
+        refuse_old(cluster, released, program)
     return steady.longest_s
 
 
-def refuse_old(cluster, released):
+def refuse_old(cluster, released, program):
     """Afterwards the old version does not open the data, and without any it is told at the door that it is too old."""
     name, other = cluster.followers()
     cluster.stop(name)
     run(released, lambda: cluster.launch(name))
-    says = "run the version that wrote it" if released == RELEASED else "install the version that the others run"
-    assert cluster[name].wait_exit() == 1 and says in cluster[name].log_text()
-    run(NEXT, lambda: cluster.restart(name))
+    assert cluster[name].wait_exit() == 1 and "install the version that the others run" in cluster[name].log_text()
+    run(program, lambda: cluster.restart(name))
     run(released, lambda: cluster.join("old", other))
     until(lambda: TOO_OLD in cluster["old"].log_text() and TOO_OLD in cluster[other].log_text(), "both logs say so", pause_s=0.01)
     assert cluster.member("old", at=other) is None

@@ -24,7 +24,7 @@ import pytest
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import STEADY, Cluster, free_ports
 from tests.support.node import BROKEN, binary, read_answer, until
-from tests.support.releases import RELEASES, needs_released, run
+from tests.support.releases import LAST_RELEASE, needs_released, run
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="no openssl to make certificates")
 
@@ -332,7 +332,7 @@ def test_a_restarted_node_links_after_certificates_changed_without_a_signal(tmp_
 @needs_released
 def test_a_node_with_two_secrets_links_with_released_nodes(tmp_path):
     """The released nodes know only the second secret. A new node dials first, so it has to try both."""
-    with run(RELEASES[5], lambda: Cluster(tmp_path, 1, *STEADY).start()) as cluster:
+    with run(LAST_RELEASE, lambda: Cluster(tmp_path, 1, *STEADY).start()) as cluster:
         replace(tmp_path / "newer", secrets.token_hex())
         node = cluster.make("n2", "--join", cluster.address("n1"), "--second-cluster-secret-file", str(cluster.secret))
         node.flags[node.flags.index("--cluster-secret-file") + 1] = str(tmp_path / "newer")
@@ -342,13 +342,11 @@ def test_a_node_with_two_secrets_links_with_released_nodes(tmp_path):
 
 
 @needs_released
-@pytest.mark.parametrize("level", [6, 7])
-def test_the_secret_rotates_inside_tls_during_an_upgrade(tmp_path: Path, level: int) -> None:
-    """The links of version 0.6 have a MAC in each frame. All others are bound to TLS, but version 0.7 has other nonces."""
+def test_the_secret_rotates_inside_tls_during_an_upgrade(tmp_path: Path) -> None:
     secured = Secured(tmp_path)
-    with run(RELEASES[level - 1], secured.cluster.start) as cluster:
+    with run(LAST_RELEASE, secured.cluster.start) as cluster:
         for _ in cluster_secret(secured):
-            for name, program in ("n1", binary()), ("n2", binary()), ("n3", RELEASES[level - 1]):
+            for name, program in ("n1", binary()), ("n2", binary()), ("n3", LAST_RELEASE):
                 cluster.stop(name)
                 run(program, lambda name=name: cluster.restart(name))
                 secured.as_admin("PUT", "/v1/kv/a", name, at=name)

@@ -10,8 +10,8 @@ from tests.support.node import TOP, until
 WORDS = "still be reconnecting"
 
 
-def test_a_restarted_leader_learns_of_the_moving_crowd_during_an_upgrade(tmp_path: Path) -> None:
-    with Cluster(tmp_path, 3, *STEADY, "--max-level", "8") as cluster, crowded(cluster["n2"]):
+def test_a_restarted_leader_learns_of_the_moving_crowd(tmp_path: Path) -> None:
+    with Cluster(tmp_path, 3, *STEADY) as cluster, crowded(cluster["n2"]):
         def refusal_after_restart() -> str:
             """The nodes may not have noticed the crowd yet, and on a slow machine the wait may already have ended."""
             cluster.stop("n3")

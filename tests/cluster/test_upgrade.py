@@ -1,4 +1,5 @@
-"""Clusters that mix versions, and data of another level. test_rolling_upgrade.py upgrades clusters under load.
+"""Clusters that mix versions, and data of another level. test_rolling_upgrade.py upgrades clusters under load,
+and test_old_releases.py restarts those of older releases.
 
 TEST_RELEASED are the released versions, built from the history, the oldest first; TEST_NEXT is this one with one level and one
 operation more (next.c): the new side of most tests, so that there is something that the old side does not know.
@@ -6,7 +7,6 @@ operation more (next.c): the new side of most tests, so that there is something 
 
 import hashlib
 import json
-import re
 import shutil
 from pathlib import Path
 
@@ -16,11 +16,8 @@ from tests.cluster.conftest import PACE, SLOW
 from tests.support.cluster import Cluster
 from tests.support.cluster_state import DIFFERS, has_all, write_much, write_past_a_digest
 from tests.support.node import Node, until
-from tests.support.releases import (LEVELS, NEXT, NEXT_LEVEL, RELEASED, RELEASES, SHIPPED, SHIPPED_LEVEL, TOO_OLD, level,
-                                    needs_released, run, swap)
-
-OLDEST_AND_NEWEST = [pytest.param(old, marks=() if old in (1, len(RELEASES)) else pytest.mark.campaign) for old in LEVELS]
-
+from tests.support.releases import (FIRST_RELEASE, LAST_RELEASE, LEVELS, NEXT, NEXT_LEVEL, RELEASES, SHIPPED, SHIPPED_LEVEL,
+                                    TOO_OLD, level, needs_released, restart_all, run, swap)
 
 META = {"a": 1, "b": [1.5, None, "\u00e9/\n"], "c": {}}
 ASKED = [("POST", "/v1/leases", {"ttl": "5m", "meta": META}),
@@ -37,7 +34,8 @@ ASKED = [("POST", "/v1/leases", {"ttl": "5m", "meta": META}),
 
 
 @needs_released
-@pytest.mark.parametrize("old", OLDEST_AND_NEWEST)
+@pytest.mark.parametrize("old", [pytest.param(old, marks=() if old in (1, len(RELEASES)) else pytest.mark.campaign)
+                                 for old in LEVELS])
 def test_a_request_that_comes_again_is_the_same_one(tmp_path, old):
     """With its Idempotency-Key, at a node of the other version, and when the level has risen since."""
     def ask(node, name, replayed):
@@ -48,12 +46,12 @@ def test_a_request_that_comes_again_is_the_same_one(tmp_path, old):
             assert ("Idempotency-Replayed" in answer[1]) >= replayed, (node, path)
 
     with run(RELEASES[old - 1], lambda: Cluster(tmp_path, 3).start()) as cluster:
-        swap(cluster, "n3", SHIPPED)
+        if old == len(RELEASES):
+            swap(cluster, "n3", SHIPPED)
         for first, other in (("n1", "n3"), ("n3", "n1")):
             ask(first, first, False)
             ask(other, first, True)
-        for name in ("n1", "n2"):
-            swap(cluster, name, SHIPPED)
+        restart_all(cluster)
         until(lambda: all(level(cluster, name) == SHIPPED_LEVEL for name in cluster.nodes), "the level has risen", pause_s=0.01)
         for first in ("n1", "n3"):
             ask("n2", first, True)
@@ -66,10 +64,9 @@ READS = [("queue.list_tasks", {"queue": "q", "limit": 3}), ("queue.get", {"queue
 
 
 @needs_released
-@pytest.mark.parametrize("old", OLDEST_AND_NEWEST)
-def test_what_a_transaction_reads_is_kept_alike(tmp_path, old):
+def test_what_a_transaction_reads_is_kept_alike(tmp_path):
     """Its answer lies in the state, for who asks again: a node of another version that keeps another one would stop."""
-    with run(RELEASES[old - 1], lambda: Cluster(tmp_path, 3).start()) as cluster:
+    with run(LAST_RELEASE, lambda: Cluster(tmp_path, 3).start()) as cluster:
         def do(method, path, body=None, key=None):
             answer = cluster["n1"].request(method, path, body, key and {"Idempotency-Key": key})
             assert answer[0] < 300, (path, answer[2])
@@ -98,7 +95,7 @@ def test_what_a_transaction_reads_is_kept_alike(tmp_path, old):
 @pytest.mark.skipif(SLOW, reason="much to write")
 def test_states_go_from_version_to_version(tmp_path):
     """Who is far behind gets a snapshot: the newer of the older, the older of the newer, and anew once the level has risen."""
-    with run(RELEASED, lambda: Cluster(tmp_path, 3, *PACE, "--log-keep-mb", "0").start()) as cluster:
+    with run(LAST_RELEASE, lambda: Cluster(tmp_path, 3, *PACE, "--log-keep-mb", "0").start()) as cluster:
         def miss_much(late, leader, program):
             cluster.kill9(late)
             cluster.wait_leader(among=cluster.running())
@@ -106,15 +103,14 @@ def test_states_go_from_version_to_version(tmp_path):
             written = write_much(cluster, [leader], 16, f"{leader}-writes-without-{late}")
             run(program, lambda: cluster.restart(late))
             until(lambda: cluster.member(late)["lag"] < 100, "it has caught up", pause_s=0.01)
-            # Released versions log the second wording.
-            assert re.search("installed a snapshot|a received snapshot", cluster[late].log_text())
+            assert "installed a snapshot" in cluster[late].log_text()
             has_all(cluster, late, dict(list(written.items())[::10]))
 
         miss_much("n3", "n1", SHIPPED)
-        miss_much("n2", "n3", RELEASED)
+        miss_much("n2", "n3", LAST_RELEASE)
         run(SHIPPED, lambda: cluster.join("n4", "n1"))
         cluster.wait_ready("n4")
-        assert cluster.wait_view("n4")["level"] == 1
+        assert cluster.wait_view("n4")["level"] == len(RELEASES)
         for name in ("n1", "n2"):
             swap(cluster, name, SHIPPED)
         until(lambda: all(level(cluster, name) == SHIPPED_LEVEL for name in cluster.nodes), "the level has risen", pause_s=0.01)
@@ -124,7 +120,7 @@ def test_states_go_from_version_to_version(tmp_path):
 
 @needs_released
 def test_an_old_member_that_missed_the_rise_is_told_at_the_door(tmp_path):
-    with run(RELEASED, lambda: Cluster(tmp_path, 3, *PACE).start()) as cluster:
+    with run(LAST_RELEASE, lambda: Cluster(tmp_path, 3, *PACE).start()) as cluster:
         for name in ("n1", "n2"):
             swap(cluster, name, SHIPPED)
         cluster.stop("n3")
@@ -135,7 +131,7 @@ def test_an_old_member_that_missed_the_rise_is_told_at_the_door(tmp_path):
         cluster["n3"].data.rename(tmp_path / "risen")
         (tmp_path / "missed").rename(cluster["n3"].data)  # as if it had been killed just before
 
-        run(RELEASED, lambda: cluster.launch("n3"))
+        run(LAST_RELEASE, lambda: cluster.launch("n3"))
         until(lambda: all(TOO_OLD in cluster[name].log_text() for name in ("n1", "n3")), "both logs say so", pause_s=0.01)
         until(lambda: cluster.ask("n3", "GET", "/readyz")[0] == 503, "it is not ready", pause_s=0.01)
 
@@ -162,7 +158,7 @@ def test_there_is_no_way_back_once_the_level_has_risen(tmp_path):
     node = Node(tmp_path).start()
     node.stop()
     before = files(node.data)
-    run(RELEASED, node.launch)
+    run(FIRST_RELEASE, node.launch)
     assert node.wait_exit() == 1 and "run the version that wrote it" in node.log_text(), node.log_text()
     assert files(node.data) == before
     node.start().stop()

@@ -67,14 +67,13 @@ def test_every_node_reports_the_same_members_and_leader(shared_cluster):
 
 
 @pytest.fixture
-def upgrading_cluster(tmp_path):
-    """Below level 5, the leader's view has no etcd URLs when it reaches a follower."""
-    with EtcdCluster(tmp_path, 3, *STEADY, "--max-level", "4") as running:
+def own_cluster(tmp_path):
+    with EtcdCluster(tmp_path, 3, *STEADY) as running:
         yield running
 
 
-def test_the_member_list_follows_changes_and_needs_no_leader(upgrading_cluster):
-    cluster = upgrading_cluster
+def test_the_member_list_follows_changes_and_needs_no_leader(own_cluster):
+    cluster = own_cluster
     leader, survivor, moved = cluster.roles()
     cluster.stop(moved)
     cluster[moved].flags += ["--etcd-advertise", "http://localhost:1"]

@@ -249,16 +249,6 @@ def test_compaction_survives_a_restart_and_spares_the_native_api(own_node):
     assert node.request("GET", f"/v1/kv/a?at={old}")[2] == "1"
 
 
-def test_below_level_5_the_error_names_the_level(own_node):
-    node = own_node("--max-level", "4")
-    with node.grpc() as client:
-        for method, request in (("Range", {"key": b"a"}), ("Compact", {"revision": 1}),
-                                ("Put", {"key": b"a", "value": bytes(MIB + 1)}), ("Put", {"key": b"a", "ignore_lease": True}),
-                                ("DeleteRange", {**prefix_range(b"a"), "prev_kv": True})):
-            error = client.error(method, **request)
-            assert error.code == "FAILED_PRECONDITION" and "level 5" in error.message
-
-
 def test_guards_apply(node, client, prefix):
     client.put(prefix + b"a")
     assert node.request("PUT", "/v1/guards/" + prefix.decode().replace("/", "%2F") + "?lock=owner")[0] == 201
@@ -290,10 +280,3 @@ def test_policies_apply_to_the_whole_range(own_node, tmp_path):
         assert client.error("Compact", revision=1).message.startswith(DENIED)
         assert client.call("DeleteRange", **prefix_range(b"blind/")).deleted == 1
         assert client.call("DeleteRange", key=b"app/a").deleted == 1
-
-
-def test_long_transactions_need_level_6(own_node):
-    with own_node("--max-level", "5").grpc() as client:
-        puts = [put(b"%d" % i, b"") for i in range(129)]
-        assert "cluster_level" in client.error("Txn", success=puts).message
-        assert client.call("Txn", success=puts[:128]).succeeded

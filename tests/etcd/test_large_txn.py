@@ -86,16 +86,5 @@ def test_a_small_node_survives_a_burst_of_unexpectedly_large_results(small_node:
     assert client.get(b"mark")
 
 
-def test_the_native_limits_apply_until_the_upgrade_is_complete(own_node: Callable[..., EtcdNode]) -> None:
-    with own_node("--max-level", "7").grpc() as client:
-        for i in range(9):
-            client.put(b"a%d" % i, VALUE)
-        assert "finish the upgrade" in client.error("Txn", success=[put(b"b"), read(**prefix_range(b"a"))]).message
-        assert "8 MiB" in client.error("DeleteRange", **prefix_range(b"a"), prev_kv=True).message
-        assert client.error("Txn", **nested(5, b"b")).message == TOO_MANY_OPERATIONS
-        client.call("Txn", **nested(4, b"b"))
-        assert client.get(b"b").version == 1
-
-
 def test_a_native_client_cannot_raise_its_limits(node: EtcdNode) -> None:
     assert node.request("POST", "/v1/txn", {"then": [], "allowance": 1 << 30})[0] == 400

@@ -112,12 +112,6 @@ def test_a_deposed_leader_gives_no_final_response_from_its_old_members(patient):
         cluster.proxy.heal()
 
 
-def test_a_list_is_confirmed_at_the_oldest_level(tmp_path):
-    with EtcdCluster(tmp_path, 1, "--max-level", "1") as cluster, Connection(cluster["n1"].etcd_port) as raw:
-        assert raw.call("MemberList", linearizable=True)[0] == "OK"
-        assert raw.call("MemberRemove", ID=0xAAAA) == NOT_FOUND
-
-
 def test_a_refusal_with_another_reason_is_reported(tmp_path):
     with EtcdCluster(tmp_path, 1) as cluster:
         node = cluster[cluster.wait_leader()]

@@ -121,20 +121,6 @@ def test_pages_of_the_command_line_and_of_a_range(node, client, prefix):
         revision = revision or page.header.revision
 
 
-def test_level_5_rejects_long_keys(own_node):
-    node, key = own_node("--max-level", "5"), "k" * 481
-    put = [{"op": "kv.put", "key": key, "value": "v"}]
-    for request in [("PUT", f"/v1/kv/{key}", "v"), ("POST", "/v1/txn", {"else": put}),
-                    ("POST", "/v1/leases", {"ttl": "1h", "on_expire": put}),
-                    ("PUT", "/v1/auth/policies/p", {"rules": [{"path": "/kv/".ljust(501, "k"), "may": ["read"]}]})]:
-        assert "needs cluster level 6" in node.request(*request)[2]["detail"]
-    with node.grpc() as client:
-        assert "needs cluster level 6" in client.error("Put", key=key.encode()).message
-        assert "needs cluster level 6" in client.error("Lock", name=key.encode()).message
-        client.put(key[:-1].encode())
-        assert client.get(key.encode()) is None
-
-
 def test_a_watcher_sees_all_of_a_large_deletion_through_a_follower(cluster):
     follower = cluster[cluster.followers()[0]]
     with follower.grpc() as client:

@@ -7,6 +7,7 @@ from tests.etcd.servers import metric
 from tests.support.etcd_keys import put
 from tests.support.node import until
 from tests.support.short_history import shorten_history
+from tests.support.releases import RELEASES, needs_released, run
 
 
 def revision(client):
@@ -83,14 +84,15 @@ def test_the_current_revision_can_be_watched_after_it_has_left_the_history(own_n
             assert again.receive().events[0].kv.mod_revision == later
 
 
+@needs_released
 def test_an_upgrade_does_not_lower_the_revision(own_node):
-    old = own_node("--max-level", "5")
+    old = run(RELEASES[4], own_node)
+    until(lambda: metric(old, "cluster_level") == 5, "it has the level of its release")
     with old.grpc() as client:
         written = client.put(b"a")
         seen = client.call("LeaseGrant", TTL=600).header.revision
     assert seen > written
     old.kill9()
-    old.flags = [flag for flag in old.flags if flag not in ("--max-level", "5")]
     old.start()
     until(lambda: metric(old, "cluster_level") >= 6, "the level is raised")
     with old.grpc() as client:

@@ -299,9 +299,3 @@ def test_guesses_wait_in_a_bounded_queue_that_delays_no_token_and_no_request(gua
 def test_bad_input_gets_a_clear_error(root, method, fields, text):
     error = root.error(method, **fields)
     assert error.code == "INVALID_ARGUMENT" and text in error.message
-
-
-def test_below_level_8_tokens_work_and_users_cannot_be_added(own_node, tmp_path):
-    admin = login(own_node("--max-level", "7", *admin_token_flags(tmp_path, ADMIN)), "root", ADMIN)
-    assert admin.put(b"a") and "cluster_level" in admin.error("RoleAdd", name="a").message
-    assert admin.error("Authenticate", name="root", password="wrong").args == AUTH_FAILED

@@ -268,15 +268,6 @@ def test_a_quota_rejects_a_new_stream_with_an_error_after_which_clients_resume(o
         until(is_rejected, "a stream is rejected")
 
 
-def test_below_level_5_the_errors_name_the_level(own_node):
-    with own_node("--max-level", "4").grpc() as client, client.stream("Watch", create(key=b"a")) as stream:
-        response = stream.receive()
-        assert response.created and response.canceled and "level 5" in response.cancel_reason
-        for method in ("Lock", "Campaign", "Leader"):
-            error = client.error(method, name=b"job")
-            assert error.code == "FAILED_PRECONDITION" and "level 5" in error.message
-
-
 def test_a_shutdown_ends_streams_with_an_error_after_which_clients_resume(own_node):
     node = own_node()
     with node.grpc() as client, watch(client, key=b"a") as stream, watch(node.gateway(), key=b"a") as json_stream:

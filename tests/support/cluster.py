@@ -309,3 +309,13 @@ class Cluster:
         for node in self.nodes.values():
             if node.log.exists():
                 node.check_log()
+
+
+def long_address(port):
+    """Returns an address of 120 bytes, as a pod can have. Its host is 127.0.0.1 in octal."""
+    return f"177.0.0.1:{port}".rjust(120, "0")
+
+
+class LongAddresses(Cluster):
+    def address(self, name):
+        return long_address(self.peer_ports[name])

@@ -9,12 +9,13 @@ import pytest
 from tests.support.node import until
 
 RELEASES = os.environ.get("TEST_RELEASED", "").split(":")  # the first does what level 1 says, the next level 2
-RELEASED, NEXT, SHIPPED = RELEASES[0], os.environ.get("TEST_NEXT", ""), os.environ.get("TEST_COORDD", "")
+FIRST_RELEASE, LAST_RELEASE = RELEASES[0], RELEASES[-1]
+NEXT, SHIPPED = os.environ.get("TEST_NEXT", ""), os.environ.get("TEST_COORDD", "")
 SHIPPED_LEVEL = int(re.search(r"define COORDD_LEVEL (\d+)", (Path(__file__).parents[2] / "lib/coord/level.h").read_text())[1])
 NEXT_LEVEL = SHIPPED_LEVEL + 1
 LEVELS = range(1, len(RELEASES) + 1)
 TOO_OLD = "too old for this cluster"
-needs_released = pytest.mark.skipif(not Path(RELEASED).is_file(),
+needs_released = pytest.mark.skipif(not Path(FIRST_RELEASE).is_file(),
                                     reason="the released version could not be built: no history here (see cluster.released)")
 
 
@@ -34,6 +35,13 @@ def swap(cluster, name, program):
     cluster.stop(name)
     run(program, lambda: cluster.launch(name))
     cluster.wait_ready(name)
+
+
+def restart_all(cluster):
+    """Upgrades from an older release: every node stops before the first one starts with this version."""
+    for name in cluster.running():
+        cluster[name].stop()
+    run(SHIPPED, cluster.start)
 
 
 def level(cluster, name):

@@ -66,8 +66,7 @@ def test_a_multi_may_fill_a_default_frame_with_short_parts(client: Client) -> No
     assert set(client.call(multi(*map(delete, paths)))) == {None}
 
 
-@pytest.mark.parametrize("flags, limit", [((), MIB), (("--zookeeper-request-mb", "2"), 2 * MIB), (RAISED, 4 * MIB),
-                                          ((*RAISED, "--max-level", "8"), MIB)])
+@pytest.mark.parametrize("flags, limit", [((), MIB), (("--zookeeper-request-mb", "2"), 2 * MIB), (RAISED, 4 * MIB)])
 def test_the_setting_limits_the_data(own_node: Start, flags: tuple, limit: int) -> None:
     node = own_node(*flags)
     with node.session() as client:

@@ -217,10 +217,3 @@ def test_a_follower_whose_log_is_full_sends_its_watchers_away(tmp_path: Path) ->
         with cluster["n2"].reattach(watcher) as moved:
             moved.call(wire.set_watches(watcher.zxid, exist=["/signal"]))
             assert moved.next_event().path == "/signal"
-
-
-def test_the_log_explains_a_low_cluster_level(own_node: Callable[..., ZooKeeperNode]) -> None:
-    node = own_node("--max-level", "7")
-    with pytest.raises(ConnectionError):
-        node.connect()
-    assert "level" in node.log_text().split("rejected a ZooKeeper client")[1].splitlines()[0]

@@ -16,15 +16,14 @@ from tests.support.access import ADMIN, make_token
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
 from tests.support.clocks import SHIM, needs_clock_shim
-from tests.support.cluster import STEADY
 from tests.support.etcd_access import as_admin
 from tests.support.node import until
 from tests.support.rate_limits import burst, times_limited
 from tests.zookeeper import jars
 from tests.zookeeper.client import Client
 from tests.zookeeper.kdc import AWAY, HOME, SERVICE, USER, Kdc
-from tests.zookeeper.servers import ZooKeeperCluster, ZooKeeperNode
-from tests.zookeeper.wire import WHO_AM_I, Error, auth, create, sasl, set_data, set_watches
+from tests.zookeeper.servers import ZooKeeperNode
+from tests.zookeeper.wire import WHO_AM_I, Error, auth, create, sasl, set_watches
 
 puresasl = pytest.importorskip("puresasl.client")
 Start = Callable[..., ZooKeeperNode]
@@ -138,28 +137,6 @@ def test_the_policy_of_a_certificate_takes_precedence(own_node: Start, tmp_path:
         for policy, path in ("sasl:bob", "/own"), ("cert:host", "/other"):
             allow(node, policy, path)
             assert writable(client) == [path]
-
-
-def test_the_policy_applies_when_the_upgrade_is_finished(tmp_path: Path, users: Path) -> None:
-    cluster = ZooKeeperCluster(tmp_path, 3, *STEADY, "--zookeeper-users-file", str(users))
-    cluster["n3"].flags += ["--max-level", "8"]
-    with cluster:
-        node = cluster["n1"]
-        cluster.make_leader("n2")
-        cluster.stop("n1")
-        node.flags += admin_token_flags(tmp_path, ADMIN)
-        cluster.restart("n1")
-        allow(node, "anonymous", "/public")
-        allow(node, "sasl:bob", "/own")
-        with node.session() as client:
-            assert log_in(client, **BOB) and writable(client) == ["/public"]
-            client.call(set_watches(0, recursive=["/"]))
-            cluster.stop("n3")
-            del cluster["n3"].flags[-2:]
-            cluster.restart("n3")
-            until(lambda: writable(client) == ["/own"], "the policy applies", pause_s=0.1)
-            client.call(set_data("/own", b""))
-            assert client.next_event().path == "/own"
 
 
 def test_limits_count_a_client_by_its_address(own_node: Start, tmp_path: Path, users: Path) -> None:
