@@ -6,7 +6,7 @@ import { code } from "./format.js";
 import { banner, problem } from "./layout.js";
 import { health, refresh } from "./store.js";
 
-/** @import {Call, Json, Query} from "./api.js" */
+/** @import {Call, Json} from "./api.js" */
 /** @import {Content} from "./dom.js" */
 /** @import {Obstacle} from "./rights.js" */
 /** @typedef {{[name: string]: string}} Values */
@@ -182,19 +182,6 @@ export function ifUnchanged(path, shown, select) {
     return data;
   };
 }
-
-/**
- * Returns a `perform` function that repeats a call with other parameters if the cluster's feature level is too low for it.
- * @type {(older: Query) => (call: Call) => Promise<Json>}
- */
-export const orAtLowerLevel = (older) => async (call) => {
-  try {
-    return (await send(call)).data;
-  } catch (error) {
-    if (asProblem(error).code !== "cluster_level") throw error;
-    return (await send({ ...call, query: { ...call.query, ...older } })).data;
-  }
-};
 
 /**
  * Returns a transaction. It makes an operation atomic with a check, which is either a condition or a write that changes nothing.

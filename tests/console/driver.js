@@ -35,8 +35,8 @@ async function exchange(message) {
 
 /** What a case works with: the cluster, its API, and the browser. */
 class Session {
-  constructor({ nodes, token, emptyNode, oldNode }) {
-    Object.assign(this, { nodes, token, emptyNode, oldNode });
+  constructor({ nodes, token, emptyNode }) {
+    Object.assign(this, { nodes, token, emptyNode });
   }
 
   /** Calls a method of the Python Cluster. */

@@ -51,17 +51,6 @@ export async function campaignAHiddenTabSendsNothingAndMissesNoEvent(t) {
   await see(page, "tbody tr:nth-child(2):last-child", "/kv/hidden/first");
 }
 
-export async function belowLevelFiveOnlyThePanelsThatNeedItFail(t) {
-  await fetch(`${t.oldNode}/v1/queues/old/tasks`, { method: "POST", body: '{"payload": "still visible"}' });
-  const page = await t.newTab("", { base: t.oldNode, token: null });
-  await see(page, panel("Needs attention"), "cluster_level");
-  await see(page, panel("Nodes"), "leader");
-  await t.visit(page, "queues/old");
-  await see(page, panel("Tasks"), "cluster_level");
-  await click(page, "Oldest");
-  await see(page, panel("Tasks"), "still visible");
-}
-
 export async function aPathPrefixNeedsNoSetting(t) {
   const proxy = createServer((incoming, outgoing) => {
     const [, path] = /^\/tools\/coordd(\/.*)$/.exec(incoming.url) ?? [];

@@ -51,12 +51,6 @@ export async function campaignABreakFailsIfAnExclusiveLockHasBecomeShared(t) {
   assert.equal((await t.api("GET", "locks/downgraded")).holders.length, 2);
 }
 
-export async function campaignAnExclusiveLockCanBeBrokenDuringAnUpgrade(t) {
-  await fetch(`${t.oldNode}/v1/locks/old/acquire?ttl=1h`, { method: "POST" });
-  await act(await t.newTab("locks/old", { base: t.oldNode, token: null }), "Break", { Reason });
-  assert.deepEqual((await (await fetch(`${t.oldNode}/v1/locks/old`)).json()).holders, []);
-}
-
 export async function campaignACancellationFailsIfAnotherWorkerHasTheTask(t) {
   const { id } = await t.api("POST", "queues/raced/tasks", { payload: 1 });
   const claim = async () => (await t.api("POST", "queues/raced/claim?ttl=1h")).tasks[0];

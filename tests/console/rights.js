@@ -317,14 +317,3 @@ export async function campaignAPrefixCannotBeDeletedIfSomeOfItsKeysAreHidden(t) 
   const token = await createToken(t, "partly", [{ path: "/kv/partly/", may: ["manage"] }, { path: "/kv/partly/shown", may: ["read"] }]);
   await see(await t.newTab("keys?prefix=partly/", { token }), 'button:disabled[title="Requires read on /kv/partly/*."]', "Delete prefix");
 }
-
-export async function campaignAKeyKeepsItsLeaseWhenItIsEditedDuringAnUpgrade(t) {
-  const old = async (method, path) => (await fetch(`${t.oldNode}/v1/${path}`, { method, headers: { Accept: "application/json" } })).json();
-  const { lease } = await old("POST", "leases?ttl=1h");
-  await old("PUT", `kv/leased?lease=${lease}`);
-  const page = await t.newTab("keys?key=leased", { base: t.oldNode, token: null });
-  await click(page, "Edit");
-  await submit(page, { Value: "edited" });
-  await see(page, "main pre", "edited");
-  assert.equal((await old("GET", "kv/leased")).lease, lease);
-}

@@ -53,11 +53,10 @@ class Stage(contextlib.ExitStack):
 
 
 class Driver:
-    def __init__(self, process, cluster, empty_node, old_node):
+    def __init__(self, process, cluster, empty_node):
         self.process, self.cluster = process, cluster
         self.settings = {"nodes": {name: f"http://127.0.0.1:{port}" for name, port in cluster.http().items()},
-                         "emptyNode": f"http://127.0.0.1:{empty_node.port}", "oldNode": f"http://127.0.0.1:{old_node.port}",
-                         "token": ADMIN_TOKEN}
+                         "emptyNode": f"http://127.0.0.1:{empty_node.port}", "token": ADMIN_TOKEN}
         self.receive()
 
     def receive(self):
@@ -87,9 +86,9 @@ def driver(tmp_path_factory):
     token_file.chmod(0o600)
     command = ["node", HERE / "driver.js", packages, chromium]
     with (Cluster(directory, 3, "--admin-token-file", str(token_file), *STEADY) as cluster,
-          Node(directory / "empty") as empty_node, Node(directory / "old", "--max-level", "4") as old_node,
+          Node(directory / "empty") as empty_node,
           subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8") as process):
-        driver = Driver(process, cluster, empty_node, old_node)
+        driver = Driver(process, cluster, empty_node)
         driver.run("data.js", "fill")
         yield driver
 

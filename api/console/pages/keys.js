@@ -1,7 +1,7 @@
 // Keys as a tree, one level at a time, and the page of one key.
 
 import { Problem, at, bytesOf, hex, parse, send } from "../api.js";
-import { action, destructiveAction, orAtLowerLevel } from "../dialog.js";
+import { action, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, code, copyButton, duration, name, number, plural, text } from "../format.js";
 import { decodeKubernetes, isKubernetes, isSecret } from "../kubernetes.js";
@@ -159,8 +159,6 @@ function actions({ key, value, revision, lease, expires_in_ms }) {
         method: "PUT", path: url, query: { if_match: revision, ignore_lease: lease && true, ttl: typed.ttl },
         body: usesCrLf ? typed.value.replace(/\r?\n/g, "\r\n") : typed.value,
       }),
-      // Only the identity that owns a lease may name it, but below cluster level 5 there is no other way to keep the lease.
-      perform: orAtLowerLevel({ ignore_lease: null, lease }),
     })),
     destructiveAction("Delete", obstacle, () => ({
       title: `Delete the key ${text(key)}`,

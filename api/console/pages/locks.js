@@ -1,7 +1,7 @@
 // The list of locks, and the page of one lock.
 
 import { at } from "../api.js";
-import { action, destructiveAction, orAtLowerLevel } from "../dialog.js";
+import { action, destructiveAction } from "../dialog.js";
 import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
 import { waitForGraph } from "../graph.js";
 import { banner, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
@@ -75,8 +75,6 @@ export function holderActions(kind, object, holders, waiters) {
       title: `Break the ${kind} ${object.name}`,
       text: `This takes the ${kind} from ${who}. It does not stop the holder's process. If the holder has changed, nothing happens.`,
       call: ({ reason }) => ({ path: `${url}/break`, query: { reason, if_token }, reason: undefined, fence }),
-      // Below cluster level 5, which has no `if_token`, the fence alone protects the break of an exclusive lock.
-      perform: object.mode === "exclusive" ? orAtLowerLevel({ if_token: null }) : undefined,
     })),
   ];
 }

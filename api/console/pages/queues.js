@@ -4,7 +4,7 @@ import { asProblem, at, send } from "../api.js";
 import { action, destructiveAction, typedJson } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, now, number, plural, time } from "../format.js";
-import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, problem, tabs } from "../layout.js";
+import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
 import { plot } from "../plot.js";
 import { lacks } from "../rights.js";
 import { changed, href, route } from "../route.js";
@@ -219,10 +219,7 @@ const workersPanel = (queueName) =>
 export function queues(queueName, part, id) {
   if (!queueName) return list();
   if (part === "tasks" && id) return task(queueName, id);
-  // A cluster below feature level 5 has no minutes. The rest of the page then uses a request without them.
-  const withMinutes = read(at`queues/${queueName}`, { minutes: true });
-  const levelError = withMinutes.error?.code === "cluster_level" ? withMinutes.error : null;
-  const resource = levelError ? read(at`queues/${queueName}`) : withMinutes;
+  const resource = read(at`queues/${queueName}`, { minutes: true });
   const details = loaded(resource, (queue) => [
     causes(queue),
     facts({
@@ -235,7 +232,7 @@ export function queues(queueName, part, id) {
     }),
     capped(workersPanel(queueName)),
     capped(tasksPanel(queue)),
-    levelError ? problem(levelError) : plots(queue, resource.dataTime || resource.time, queue.minutes),
+    plots(queue, resource.dataTime || resource.time, queue.minutes),
     panel("Settings", allFacts(queue.config),
       editSettings({ operation: "queue.patch", kind: "queues", name: queueName, revision: queue.revision }, queue.config)),
   ]);
