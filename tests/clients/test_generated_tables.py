@@ -1,7 +1,10 @@
 """The generated files of the client libraries match the OpenAPI specification of this build."""
 
+import importlib
 import subprocess
 import sys
+
+import pytest
 
 from tests.support.node import TOP, binary
 
@@ -24,6 +27,11 @@ def test_a_stale_file_is_reported_and_left_alone(tmp_path):
     assert done.returncode == 1 and "python/coordd/types.py is stale" in done.stdout and stale.read_text() == "old\n"
 
 
-def test_a_java_record_keeps_its_released_constructor() -> None:
-    source = (TOP / "api/clients/java/src/main/java/coordd/Api.java").read_text()
-    assert "Quota(String name, List<String> paths, long maxBytes, long bytes, boolean complete, long revision, String" in source
+def test_a_java_record_that_gains_a_field_keeps_its_released_constructor(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.syspath_prepend(TOP / "api/clients/generator")
+    emit_java, model = importlib.import_module("emit_java"), importlib.import_module("model")
+    api = emit_java.last_release()
+    assert "{ this(" not in "".join(emit_java.emit(api).values())
+    api.records["GroupMemberCalls"] += (model.Field("added", model.Type("integer"), True),)
+    assert ("GroupMemberCalls(long picked, long ok, long failed, long slow) { this(picked, ok, failed, slow, 0); }"
+            in "".join(emit_java.emit(api).values()))

@@ -8,7 +8,6 @@ from model import NOTICE, Api, Field, Operation, Type
 from openapi import pascal_case, read
 
 RELEASED = Path(__file__).resolve().parents[3] / "tests/released"
-FIRST_JAVA_RELEASE = 6
 
 # Keywords, and the methods that every object has.
 RESERVED = set("""abstract assert boolean break byte case catch char class clone const continue default do double else enum equals
@@ -54,10 +53,9 @@ def component(field: Field, siblings: set[str]) -> str:
     return ("" if name == field.name else f'@JsonName("{field.name}") ') + f"{type_} {name}"
 
 
-def released_apis() -> list[Api]:
+def last_release() -> Api:
     commits = [line.split()[0] for line in (RELEASED / "versions.txt").read_text().splitlines() if line[:1].isalnum()]
-    return [read(json.loads(lzma.decompress((RELEASED / commit / "openapi.json.xz").read_bytes())))
-            for commit in commits[FIRST_JAVA_RELEASE - 1:]]
+    return read(json.loads(lzma.decompress((RELEASED / commits[-1] / "openapi.json.xz").read_bytes())))
 
 
 def variables(fields: tuple[Field, ...]) -> dict[str, str]:
@@ -74,12 +72,11 @@ def released_constructor(name: str, old: dict[str, str], new: dict[str, str]) ->
     return f"\n        public {name}({parameters}) {{ this({values}); }}"
 
 
-def record(name: str, fields: tuple[Field, ...], released: list[Api]) -> str:
+def record(name: str, fields: tuple[Field, ...], released: Api) -> str:
     siblings = {field.name for field in fields}
     components = ",".join(f"\n            {component(field, siblings)}" for field in fields)
-    new, olds = variables(fields), [variables(api.records.get(name, fields)) for api in released]
-    constructors = "".join(dict.fromkeys(released_constructor(name, old, new) for old in olds if old != new))
-    body = constructors + "\n    " if constructors else ""
+    new, old = variables(fields), variables(released.records.get(name, fields))
+    body = released_constructor(name, old, new) + "\n    " if old != new else ""
     return f"\n    public record {name}({components}) {{{body}}}\n"
 
 
@@ -129,7 +126,7 @@ def emit(api: Api) -> dict[str, str]:
     operations = {operation.arguments.record: operation for operation in api.operations}
     rows = "".join(table_row(operation) for operation in api.operations if operation.method)
     table = f"final class Routes {{\n    static final Route[] ALL = {{\n{rows}    }};\n\n    private Routes() {{}}\n}}\n"
-    released = released_apis()
+    released = last_release()
     types = "".join(builder(name, fields, operations.get(name)) if "Args" in name else record(name, fields, released)
                     for name, fields in api.records.items())
     folder = "java/src/main/java/coordd"

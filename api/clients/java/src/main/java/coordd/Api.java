@@ -330,9 +330,7 @@ public final class Api {
             @JsonName("request_rate") Long requestRate,
             @JsonName("busiest_client") String busiestClient,
             @JsonName("busiest_client_rate") Long busiestClientRate,
-            List<ClusterLink> links) {
-        public ClusterMember(String name, String id, String role, String peer, boolean healthy, long matchIndex, long lag, Duration silent, String link, String version, Long level, Duration clockAhead, Duration clockBehind, String etcdUrl, String problem, Duration scrubAge, String disk, Long diskFreeBytes, Long dataBytes, String downSince, Long requestRate, String busiestClient, Long busiestClientRate) { this(name, id, role, peer, healthy, matchIndex, lag, silent, link, version, level, clockAhead, clockBehind, etcdUrl, problem, scrubAge, disk, diskFreeBytes, dataBytes, downSince, requestRate, busiestClient, busiestClientRate, null); }
-    }
+            List<ClusterLink> links) {}
 
     public record ClusterProblem(
             String code,
@@ -893,9 +891,7 @@ public final class Api {
             @JsonName("heartbeat_in_ms") Duration heartbeatIn,
             @JsonName("expires_in_ms") Duration expiresIn,
             @JsonName("cluster_level") Long clusterLevel,
-            String warning) {
-        public GroupMemberJoined(String group, String id, long token, String state, String lease, Duration ttl, Duration heartbeatIn, Duration expiresIn, String warning) { this(group, id, token, state, lease, ttl, heartbeatIn, expiresIn, null, warning); }
-    }
+            String warning) {}
 
     /** The operation {@code group.fail}. */
     public static GroupFailArgs groupFail(String group, String id) { return new GroupFailArgs().with("group", group).with("id", id); }
@@ -983,9 +979,7 @@ public final class Api {
             @JsonName("former_leader") String formerLeader,
             long eligible,
             long unhealthy,
-            String warning) {
-        public Group(String group, long alive, long suspect, long failed, long left, String leader, Long leaderToken, long guarded, String guardedSince, GroupConfig config, String created, long version, long revision, long ejected, long halfOpen, String guardedFor, String formerLeader, long eligible, String warning) { this(group, alive, suspect, failed, left, leader, leaderToken, guarded, guardedSince, config, created, version, revision, ejected, halfOpen, guardedFor, formerLeader, eligible, 0, warning); }
-    }
+            String warning) {}
 
     /** The operation {@code group.get_member}. */
     public static GroupGetMemberArgs groupGetMember(String group, String id) { return new GroupGetMemberArgs().with("group", group).with("id", id); }
@@ -1040,10 +1034,7 @@ public final class Api {
             boolean sticky,
             boolean starting,
             @JsonName("health_reason") String healthReason,
-            String warning) {
-        public GroupMember(String id, String state, String address, long weight, String zone, String version, List<String> tags, Json meta, double load, String health, double inflight, double capacity, Json metrics, String asOf, long token, String lease, Duration expiresIn, Duration ttl, String joined, String since, boolean eligible, boolean guarded, boolean leads, String probationUntil, String ejectedUntil, long flaps, String breaker, String halfOpenUntil, GroupMemberCalls calls, String warning) { this(id, state, address, weight, zone, version, tags, meta, load, health, inflight, capacity, metrics, asOf, token, lease, expiresIn, ttl, joined, since, eligible, guarded, leads, probationUntil, ejectedUntil, flaps, breaker, halfOpenUntil, calls, false, false, null, warning); }
-        public GroupMember(String id, String state, String address, long weight, String zone, String version, List<String> tags, Json meta, double load, String health, double inflight, double capacity, Json metrics, String asOf, long token, String lease, Duration expiresIn, Duration ttl, String joined, String since, boolean eligible, boolean guarded, boolean leads, String probationUntil, String ejectedUntil, long flaps, String breaker, String halfOpenUntil, GroupMemberCalls calls, boolean sticky, boolean starting, String warning) { this(id, state, address, weight, zone, version, tags, meta, load, health, inflight, capacity, metrics, asOf, token, lease, expiresIn, ttl, joined, since, eligible, guarded, leads, probationUntil, ejectedUntil, flaps, breaker, halfOpenUntil, calls, sticky, starting, null, warning); }
-    }
+            String warning) {}
 
     /** The operation {@code group.heartbeat}. */
     public static GroupHeartbeatArgs groupHeartbeat(String group, String id, long token) { return new GroupHeartbeatArgs().with("group", group).with("id", id).with("token", token); }
@@ -1074,9 +1065,7 @@ public final class Api {
             long broadcasts,
             @JsonName("leader_token") Long leaderToken,
             @JsonName("cluster_level") Long clusterLevel,
-            String warning) {
-        public GroupHeartbeatResult(String group, String id, long token, String state, Duration expiresIn, Duration heartbeatIn, long version, boolean draining, boolean leads, long broadcasts, Long leaderToken, String warning) { this(group, id, token, state, expiresIn, heartbeatIn, version, draining, leads, broadcasts, leaderToken, null, warning); }
-    }
+            String warning) {}
 
     public static GroupHeartbeatsArgsMembersItem groupHeartbeatsMembersItem(String group, String id, long token) { return new GroupHeartbeatsArgsMembersItem().with("group", group).with("id", id).with("token", token); }
 
@@ -1678,9 +1667,7 @@ public final class Api {
             Json claims,
             List<String> policies,
             @JsonName("scope_match") String scopeMatch,
-            @JsonName("lasting_configuration") boolean lastingConfiguration) {
-        public IssuerBinding(Json claims, List<String> policies, String scopeMatch) { this(claims, policies, scopeMatch, false); }
-    }
+            @JsonName("lasting_configuration") boolean lastingConfiguration) {}
 
     public record IssuerKeyStatus(
             String kid,
@@ -1911,9 +1898,7 @@ public final class Api {
             long version,
             String lease,
             @JsonName("expires_in_ms") Duration expiresIn,
-            @JsonName("ttl_ms") Duration ttl) {
-        public KvListedEntry(Bytes key, Bytes value, long size, long revision, long createRevision, long version, String lease, Duration expiresIn) { this(key, value, size, revision, createRevision, version, lease, expiresIn, null); }
-    }
+            @JsonName("ttl_ms") Duration ttl) {}
 
     public record KvPrefix(
             Bytes prefix) {}
@@ -2669,9 +2654,7 @@ public final class Api {
             List<AccessRule> rules,
             long revision,
             @JsonName("etcd_permissions") List<KeyPermission> etcdPermissions,
-            String warning) {
-        public Policy(String name, List<AccessRule> rules, long revision, String warning) { this(name, rules, revision, null, warning); }
-    }
+            String warning) {}
 
     /** The operation {@code policy.list}. */
     public static PolicyListArgs policyList() { return new PolicyListArgs(); }
@@ -2779,9 +2762,7 @@ public final class Api {
             String error,
             @JsonName("dead_reason") String deadReason,
             Map<String, String> headers,
-            String queue) {
-        public ClaimedTask(String id, long token, Json payload, long attempt, long attempts, long failures, long losses, long priority, String key, String group, String lease, Duration expiresIn, String enqueuedAt, Duration timeout, String deadline, Json progress, String origin, List<TaskInput> inputs, String error, String deadReason, Map<String, String> headers) { this(id, token, payload, attempt, attempts, failures, losses, priority, key, group, lease, expiresIn, enqueuedAt, timeout, deadline, progress, origin, inputs, error, deadReason, headers, null); }
-    }
+            String queue) {}
 
     public record QueueClaimed(
             String queue,
@@ -2893,9 +2874,7 @@ public final class Api {
             @JsonName("group_on_fail") String groupOnFail,
             String dedup,
             @JsonName("dead_letter") String deadLetter,
-            @JsonName("group_order") String groupOrder) {
-        public QueueConfig(Duration lease, long maxAttempts, long maxLosses, Duration backoff, Duration backoffMax, double backoffFactor, long backoffJitter, Duration retainDone, Duration retainCancelled, Duration retainDead, long retainMax, long concurrency, long groupConcurrency, long keyConcurrency, long rate, long groupRate, long keyRate, Duration ratePer, long rateBurst, long maxLen, Duration aging, Duration ttl, Duration timeout, String groupOnFail, String dedup, String deadLetter) { this(lease, maxAttempts, maxLosses, backoff, backoffMax, backoffFactor, backoffJitter, retainDone, retainCancelled, retainDead, retainMax, concurrency, groupConcurrency, keyConcurrency, rate, groupRate, keyRate, ratePer, rateBurst, maxLen, aging, ttl, timeout, groupOnFail, dedup, deadLetter, null); }
-    }
+            @JsonName("group_order") String groupOrder) {}
 
     public record QueueMinute(
             long enqueued,
@@ -2942,10 +2921,7 @@ public final class Api {
             List<QueueCause> causes,
             List<String> overrides,
             List<ConfigurationRights> rights,
-            String warning) {
-        public Queue(String queue, long scheduled, long blocked, long ready, long claimed, long done, long dead, long cancelled, long expired, Duration oldestReady, Duration oldestClaimed, boolean paused, boolean draining, long waitingClaims, long length, QueueTotals totals, QueueRates rates, QueueConfig config, String created, long revision, List<QueueMinute> minutes, List<QueueCause> causes, String warning) { this(queue, scheduled, blocked, ready, claimed, done, dead, cancelled, expired, oldestReady, oldestClaimed, paused, draining, waitingClaims, length, totals, rates, config, created, revision, minutes, causes, null, null, warning); }
-        public Queue(String queue, long scheduled, long blocked, long ready, long claimed, long done, long dead, long cancelled, long expired, Duration oldestReady, Duration oldestClaimed, boolean paused, boolean draining, long waitingClaims, long length, QueueTotals totals, QueueRates rates, QueueConfig config, String created, long revision, List<QueueMinute> minutes, List<QueueCause> causes, List<String> overrides, String warning) { this(queue, scheduled, blocked, ready, claimed, done, dead, cancelled, expired, oldestReady, oldestClaimed, paused, draining, waitingClaims, length, totals, rates, config, created, revision, minutes, causes, overrides, null, warning); }
-    }
+            String warning) {}
 
     /** The operation {@code queue.enqueue}. */
     public static QueueEnqueueArgs queueEnqueue(String queue) { return new QueueEnqueueArgs().with("queue", queue); }
@@ -3221,9 +3197,7 @@ public final class Api {
             @JsonName("run_ms") Duration run,
             String last,
             String state,
-            String since) {
-        public QueueWorker(String worker, long claimed, long attempts, long done, long failed, long lost, long released, Duration run, String last) { this(worker, claimed, attempts, done, failed, lost, released, run, last, null, null); }
-    }
+            String since) {}
 
     public record QueueWorkers(
             List<QueueWorker> workers,
@@ -3479,9 +3453,7 @@ public final class Api {
             boolean complete,
             long revision,
             @JsonName("evictable_bytes") long evictableBytes,
-            String warning) {
-        public Quota(String name, List<String> paths, long maxBytes, long bytes, boolean complete, long revision, String warning) { this(name, paths, maxBytes, bytes, complete, revision, 0, warning); }
-    }
+            String warning) {}
 
     /** The operation {@code quota.list}. */
     public static QuotaListArgs quotaList() { return new QuotaListArgs(); }
@@ -3583,10 +3555,7 @@ public final class Api {
             @JsonName("paused_by_operator") boolean pausedByOperator,
             List<String> upcoming,
             List<ConfigurationRights> rights,
-            String warning) {
-        public Schedule(String schedule, String queue, String cron, Duration every, String timeZone, String timeZoneRule, Json payload, long priority, String key, String group, Duration ttl, Duration timeout, String overlap, String misfire, long misfireMax, Duration jitter, String start, String end, boolean paused, String next, ScheduleCounts counts, List<ScheduleRun> runs, String created, long revision, String by, Map<String, String> headers, Long maxAttempts, String warning) { this(schedule, queue, cron, every, timeZone, timeZoneRule, payload, priority, key, group, ttl, timeout, overlap, misfire, misfireMax, jitter, start, end, paused, next, counts, runs, created, revision, by, headers, maxAttempts, false, null, null, warning); }
-        public Schedule(String schedule, String queue, String cron, Duration every, String timeZone, String timeZoneRule, Json payload, long priority, String key, String group, Duration ttl, Duration timeout, String overlap, String misfire, long misfireMax, Duration jitter, String start, String end, boolean paused, String next, ScheduleCounts counts, List<ScheduleRun> runs, String created, long revision, String by, Map<String, String> headers, Long maxAttempts, boolean pausedByOperator, List<String> upcoming, String warning) { this(schedule, queue, cron, every, timeZone, timeZoneRule, payload, priority, key, group, ttl, timeout, overlap, misfire, misfireMax, jitter, start, end, paused, next, counts, runs, created, revision, by, headers, maxAttempts, pausedByOperator, upcoming, null, warning); }
-    }
+            String warning) {}
 
     /** The operation {@code schedule.list}. */
     public static ScheduleListArgs scheduleList() { return new ScheduleListArgs(); }

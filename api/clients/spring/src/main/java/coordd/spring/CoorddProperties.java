@@ -8,7 +8,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.springframework.boot.context.properties.ConfigurationProperties;
-import org.springframework.boot.context.properties.bind.ConstructorBinding;
 import org.springframework.boot.context.properties.bind.DefaultValue;
 import org.springframework.util.Assert;
 import org.springframework.util.StringUtils;
@@ -38,19 +37,11 @@ public record CoorddProperties(
             @DefaultValue List<String> tags, @DefaultValue Map<String, String> metadata) {}
 
     /** Rejects at startup what would otherwise fail only in a background thread. */
-    @ConstructorBinding
     public CoorddProperties {
         Assert.isTrue(lockTtl.compareTo(MIN_TTL) >= 0 && lockTtl.compareTo(MAX_TTL) <= 0,
                 "coordd.lock-ttl must be from 500ms to 1d");
         Assert.isTrue(leaderRole == null || !leaderRole.isBlank(), "coordd.leader-role must not be empty");
         Assert.isTrue(StringUtils.hasText(cert) == StringUtils.hasText(key), "set both coordd.cert and coordd.key, or neither");
-    }
-
-    /** Keeps the default of {@code spread}. */
-    public CoorddProperties(List<String> endpoints, String accessToken, String tokenFile, String ca, String cert, String key,
-            Duration timeout, Duration healthTimeout, String lockPrefix, Duration lockTtl, String leaderRole, Instance instance) {
-        this(endpoints, accessToken, tokenFile, ca, cert, key, timeout, healthTimeout, lockPrefix, lockTtl, leaderRole, instance,
-                null);
     }
 
     /** Returns a builder with these settings, for an application that defines its own client bean. */
