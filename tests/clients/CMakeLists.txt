@@ -1,18 +1,12 @@
 # The client libraries and the programs that use a pipe, against real nodes; see README.md.
 add_pytests(clients full nodes ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_SHIM=$<TARGET_FILE:disk_shim>")
-list(GET released_versions 7 old) # This is 0.8.0.
-set_property(TEST clients.older_nodes.timing APPEND PROPERTY ENVIRONMENT "TEST_RELEASED=${released_builds}/${old}/build/coordd")
-set_property(TEST clients.older_nodes.timing PROPERTY FIXTURES_REQUIRED released)
-list(GET released_versions 8 old) # This is 0.9.0, the last release without keepalives.
-set_property(TEST clients.packet_loss.campaign APPEND PROPERTY ENVIRONMENT "TEST_RELEASED=${released_builds}/${old}/build/coordd")
-set_property(TEST clients.packet_loss.campaign PROPERTY FIXTURES_REQUIRED released)
 
 # run.sh selects the oldest toolchains. On the newest ones, CI repeats the main cases of the libraries, and the campaign all.
 set(newest ${expect_summary} /usr/bin/python3 -B -m tests.support.toolchains newest python3 -B -m pytest -q)
 add_tier_test(clients.newest full nodes ${newest} tests/clients/test_conformance.py
   tests/clients/test_python_processes.py::test_unquoted_annotations_may_name_what_is_defined_later_or_only_for_type_checkers
   tests/clients/test_toolchains.py::test_the_selected_toolchain_is_in_use -m "not timing and not campaign")
-foreach(omitted any_language generated_tables older_nodes openapi_tools packet_loss sick_nodes witness)
+foreach(omitted any_language generated_tables openapi_tools packet_loss sick_nodes witness)
   list(APPEND newest --ignore=tests/clients/test_${omitted}.py)
 endforeach()
 add_tier_test(clients.newest.campaign campaign timing ${newest} tests/clients)

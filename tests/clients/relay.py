@@ -79,6 +79,7 @@ class Relay:
     def __init__(self, port, rule=lambda _: PASS, address=("127.0.0.1", 0), records_probes=True):
         self.records_probes = records_probes
         self.added_headers = b""  # They are inserted into each response of the node.
+        self.dropped_headers = ()  # Their names. They are removed from requests and responses.
         self.hides_disconnects, self.closed = False, threading.Event()
         self.port, self.rule, self.requests, self.connections = port, rule, [], []
         self.listener = listen(address)
@@ -87,6 +88,12 @@ class Relay:
 
     def matching(self, word):
         return [request for request in self.requests if word in request.target]
+
+    def without_dropped_headers(self, message: bytes) -> bytes:
+        head, end, body = message.partition(b"\r\n\r\n")
+        for name in self.dropped_headers:
+            head = re.sub(rf"(?i)\r\n{name}:[^\r]*".encode(), b"", head)
+        return head + end + body
 
     def accept(self):
         with contextlib.suppress(OSError):
@@ -111,7 +118,7 @@ class Relay:
                     if isinstance(action, bytes):
                         client.sendall(action)
                     elif action != HANG:
-                        node.sendall(head + b"\r\n" + request.body)
+                        node.sendall(self.without_dropped_headers(head + b"\r\n") + request.body)
             finally:
                 if self.hides_disconnects:  # The request keeps waiting, as it does at a node that has died.
                     self.closed.wait()
@@ -122,7 +129,7 @@ class Relay:
             while (data := node.recv(65536)) and latest:
                 waits = not latest["request"].executed and KEEPALIVES.fullmatch(data)
                 if not latest["request"].has_head:
-                    data = data.replace(b"\r\n", b"\r\n" + self.added_headers, 1)
+                    data = self.without_dropped_headers(data).replace(b"\r\n", b"\r\n" + self.added_headers, 1)
                 latest["request"].has_head = True
                 if waits and latest["action"] != BUFFER:  # The other actions apply to the real response.
                     client.sendall(data)

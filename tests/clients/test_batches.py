@@ -91,9 +91,9 @@ def test_a_null_condition_has_the_same_effect_in_a_batch(everyone):
 
 
 @pytest.mark.parametrize("fault", [
-    LOSE, response(404, "route_not_found"), response(403, "forbidden", headers=""), response(502, "gateway", headers=""),
+    LOSE, response(404, "not_found", headers=""), response(403, "forbidden", headers=""), response(502, "gateway", headers=""),
     success({"responses": []}), item_error(504, "outcome_unknown"), item_error(400, "bad_request"),
-], ids=["lost", "old node", "strict proxy", "failing proxy", "malformed", "unknown", "not for batches"])
+], ids=["lost", "proxy without the path", "strict proxy", "failing proxy", "malformed", "unknown", "not for batches"])
 def test_a_call_is_repeated_singly_with_its_key(everyone, fault):
     @everyone
     def _(t):
@@ -129,7 +129,7 @@ class Combined:
 
 @pytest.mark.parametrize("fault", [PASS, LOSE, item_error(504, "outcome_unknown"), item_error(400, "bad_request"),
                                    success({"responses": [{"status": 201, "body": {}}]})],
-                         ids=["served", "lost", "late", "old node", "malformed"])
+                         ids=["served", "lost", "late", "invalid task", "malformed"])
 def test_each_combined_enqueue_gets_its_own_task_once(everyone, fault):
     @everyone
     def _(t):
@@ -303,11 +303,11 @@ def test_nodes_that_do_not_serve_batches(everyone):
         end = t.client([relay.url], timeout=2).send("burst", queue=t.name, count=100).end()
         assert end["kind"] in ("unknown", "unavailable") and end["at"] - relay.requests[0].at < 8, end
 
-    def an_old_node_is_not_asked_for_each_call(t):
-        busy = Busy(t, lambda _: response(404, "route_not_found"))
+    def a_strict_proxy_is_not_asked_for_each_call(t):
+        busy = Busy(t, lambda _: response(404, "not_found", headers=""))
         assert [busy.add(t.name).result()["value"] for _ in range(3)] == [1, 2, 3] and len(busy.items()) == 1
 
-    everyone(a_frozen_node_is_left, queued_calls_end_with_their_timeout, an_old_node_is_not_asked_for_each_call)
+    everyone(a_frozen_node_is_left, queued_calls_end_with_their_timeout, a_strict_proxy_is_not_asked_for_each_call)
 
 
 def test_a_batch_keeps_a_grant_out_of_another_cluster(everyone, tmp_path):

@@ -575,16 +575,3 @@ def test_an_unhealthy_member_rejoins_as_unhealthy(everyone):
         t.api("DELETE", "groups/{}/members/m?force=true")
         eventually(lambda: t.api("GET", "groups/{}/members/m")["token"] != token, "the member has joined again")
         assert t.api("GET", "groups/{}/members/m")["health"] == "fail"
-
-
-@pytest.mark.parametrize("status, code", [(400, "bad_field"), (409, "cluster_level")])
-def test_an_unhealthy_member_joins_an_older_cluster(everyone, status, code):
-    @everyone
-    def _(t):
-        def older(request):
-            has_health = b"health" in request.target.encode() + request.body
-            return response(status, code) if request.method == "PUT" and has_health else PASS
-
-        relay = t.relay(older)
-        t.client([relay.url]).hold("member", group=t.name, member="m", ttl=LONG, health="fail")
-        assert [request.method for request in relay.requests[:2]] == ["PUT", "PUT"]

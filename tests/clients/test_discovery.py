@@ -3,8 +3,6 @@
 import threading
 from typing import Any
 
-import pytest
-
 from tests.clients.driver import LONG, eventually
 from tests.clients.members import join, lists, member, pick
 from tests.clients.relay import PASS, Request, first, response, shut, success
@@ -66,24 +64,6 @@ def test_all_pages_are_read_again_after_a_poll_without_a_change(everyone: Any) -
         found = t.client([relay.url]).hold("discover", group=t.name)
         eventually(lambda: len(relay.matching("since=")) >= 2, f"{t.name} polls again")
         assert pick(found)["members"] == ["a", "b"] and len(relay.matching("cursor=")) >= 2, t.name
-
-
-@pytest.mark.parametrize("status, code", [(400, "bad_field"), (409, "cluster_level")])
-def test_a_cluster_that_was_rolled_back_still_works(everyone: Any, status: int, code: str) -> None:
-    @everyone
-    def _(t: Any) -> None:
-        def older(request: Request) -> Any:
-            is_new = any(word in request.target + request.body.decode() for word in ("serving", "version=", "resume"))
-            return response(status, code) if is_new else PASS
-
-        client = t.client([t.relay(older).url])
-        held = client.hold("member", group=t.name, member="m", ttl=3)
-        found = client.hold("discover", group=t.name, version="2")
-        join(t, "starting", version="2", initial_health="fail")
-        join(t, "b", version="2")
-        lists(found, "b")
-        t.api("DELETE", "groups/{}/members/m?force=true")
-        eventually(lambda: member(t)["token"] != held.token, f"{t.name} joins again")
 
 
 def test_an_error_of_the_service_is_a_failure_but_a_stop_is_not(everyone: Any) -> None:

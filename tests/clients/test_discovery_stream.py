@@ -44,11 +44,10 @@ def test_lists_share_a_stream_that_resumes_at_another_node(everyone: Any) -> Non
         assert len(one.matching("/members")) == 3 and not second.matching("/members"), t.name
 
 
-@pytest.mark.parametrize("headers", ["Coord-Node: older\r\n", ""], ids=["node", "proxy"])
-def test_lists_are_polled_without_the_stream(everyone: Any, headers: str) -> None:
+def test_lists_are_polled_behind_a_proxy_that_rejects_the_stream(everyone: Any) -> None:
     @everyone
     def _(t: Any) -> None:
-        relay = t.relay(lambda request: response(404, "not_found", headers=headers) if "/discover" in request.target else PASS)
+        relay = t.relay(lambda request: response(404, "not_found", headers="") if "/discover" in request.target else PASS)
         join(t, "a")
         found = t.client([relay.url]).hold("discover", group=t.name)
         eventually(lambda: relay.matching("wait="), f"{t.name} polls")

@@ -126,13 +126,13 @@ def test_a_killed_run_leaves_no_sandbox(language, examples, tmp_path):
     assert not list(tmp_path.rglob("coordd-sandbox-*"))
 
 
-def test_with_an_older_program_only_the_test_that_needs_a_sandbox_fails(language, examples, tmp_path):
-    older = tmp_path / "coordd"
-    older.write_text(f'#!/bin/sh\n[ "$1" != sandbox ] || exit 2\nexec "{binary()}" "$@"\n')
-    older.chmod(0o755)
-    status, output = run(*examples[language], COORD_BINARY=str(older))
-    assert status and "advance needs a sandbox" in output, output
-    assert re.search(r"1 passed|pass 1\b|--- PASS: TestALostLock|\b1 tests successful", output), output
+def test_a_program_that_rejects_the_sandbox_fails_with_its_message(language, examples, tmp_path):
+    rejecting = tmp_path / "coordd"
+    rejecting.write_text(f'#!/bin/sh\necho "no such command: $1" >&2\necho "$1" >>"{tmp_path}/commands"\nexit 2\n')
+    rejecting.chmod(0o755)
+    status, output = run(*examples[language], COORD_BINARY=str(rejecting))
+    assert status and "no such command: sandbox" in output, output
+    assert set((tmp_path / "commands").read_text().split()) == {"sandbox"}
 
 
 def test_a_node_that_is_not_a_sandbox_gets_no_write(language, examples, tmp_path):

@@ -77,6 +77,30 @@ def test_a_moved_wait_keeps_its_place_for_three_log_entries(cases: Any, cluster:
             t.command.next("granted")
 
 
+def test_grants_and_waits_survive_a_death_behind_a_proxy_that_drops_headers(everyone: Any) -> None:
+    @everyone
+    def _(t: Any) -> None:
+        # The slow probes keep the client at the first node until that dies.
+        dying, proxy = t.relay(), t.relay(lambda request: 1.5 if request.target == "/livez" else PASS, "n2")
+        proxy.dropped_headers = "Coord-Attempt", "Coord-Echo", "Coord-Keepalive", "Coord-Renewal-Batch"
+        program = Program(t, [dying.url, proxy.url], TTL)
+        t.api("POST", "locks/{}-awaited/acquire?ttl=1h")
+        waiter = program.client.send("lock", name=t.name + "-awaited", ttl=LONG)
+        eventually(lambda: t.api("GET", "locks/{}-awaited")["waiters"], f"{t.name} waits")
+        program.next_batch(dying)
+        dying.hides_disconnects = True
+        dying.kill()
+        eventually(lambda: proxy.matching("-awaited/acquire")[2:], f"{t.name} repeats the wait that it cannot replace")
+        dying.closed.set()
+        program.outlasts_its_ttl()
+        assert sum(each.renews for each in proxy.matching("/v1/batch")) <= 1, t.name
+        t.api("POST", "locks/{}-awaited/break")
+        t.api("POST", "queues/{}/tasks", {"payload": {"do": "complete", "result": 1}})
+        assert waiter.next("granted")["token"] == t.holders("-awaited")[0]["token"], t.name
+        program.grants["task"].next("task")
+        program.check()
+
+
 def test_callers_who_share_a_key_do_not_replace_each_other(everyone: Any) -> None:
     @everyone
     def _(t: Any) -> None:

@@ -150,12 +150,11 @@ def test_a_worker_with_several_queues_does_not_poll(everyone):
         assert relay.matching("/v1/claims") and len(targets) <= 12, targets
 
 
-@pytest.mark.parametrize("rejection", [response(404, "route_not_found"), response(409, "cluster_level"),
-                                       response(403, "forbidden", headers="")], ids=["old_node", "low_level", "proxy"])
-def test_queues_take_turns_without_the_claim_for_several(everyone, rejection):
+@pytest.mark.parametrize("status", [403, 404])
+def test_queues_take_turns_if_a_proxy_rejects_the_claim_for_several(everyone, status):
     @everyone
     def _(t):
-        relay = t.relay(lambda request: rejection if b'"queues"' in request.body else PASS)
+        relay = t.relay(lambda request: response(status, "rejected", headers="") if b'"queues"' in request.body else PASS)
         t.c.do("submit", **named(t, "a"), arguments=[ARGS] * 8)
         [single] = t.c.do("submit", **named(t, "b"), arguments=[ARGS])
         worker = t.client([relay.url]).send("serve", tasks=[named(t, suffix) for suffix in "ab"], concurrency=1)
@@ -169,7 +168,7 @@ def test_queues_take_turns_without_the_claim_for_several(everyone, rejection):
 def test_empty_queues_do_not_multiply_the_claims_of_a_rotation(everyone):
     @everyone
     def _(t):
-        relay = t.relay(lambda request: response(404, "route_not_found") if b'"queues"' in request.body else PASS)
+        relay = t.relay(lambda request: response(404, "not_found", headers="") if b'"queues"' in request.body else PASS)
         t.c.do("submit", **named(t, "0"), arguments=[ARGS] * 10)
         t.client([relay.url]).send("serve", tasks=[named(t, str(number)) for number in range(40)], concurrency=1)
         eventually(lambda: t.api("GET", "queues/{}0")["done"] == 10, "the tasks are done")

@@ -17,12 +17,14 @@ from tests.support.authority import Authority
 from tests.support.cluster import STEADY, Cluster, Member
 from tests.support.node import binary
 from tests.support.packet_loss import lossy_network, needs_nftables
-from tests.support.releases import RELEASED, needs_released, run
 
 pytestmark = needs_nftables
 LOSS_S, BACK_S, DELAY_S, DEFAULT_TTL_S = 7, 15, 7, 15
 NGINX = """server { listen PORT; location / {
     proxy_pass http://$server_addr:NODE; proxy_http_version 1.1; proxy_set_header Connection ""; proxy_read_timeout 11m; } }"""
+STRIPPING_NGINX = """server { listen PORT; location / {
+    proxy_pass http://127.0.0.1:NODE; proxy_http_version 1.1; proxy_set_header Connection ""; proxy_read_timeout 11m;
+    proxy_buffering off; proxy_set_header Coord-Echo ""; proxy_set_header Coord-Keepalive ""; } }"""
 TLS_PORT_OFFSET = 1000
 numbers = itertools.count(1)
 
@@ -41,10 +43,13 @@ class ExposedCluster(Cluster):
 
 
 class Scene:
-    """One case of one client. `driver` is None for the command line, and `ca` is None without TLS."""
+    """One case of one client. `driver` is None for the command line, and `ca` is None without TLS.
 
-    def __init__(self, cluster, network, stack, driver, ports, ca):
+    The firewall is in front of `guarded_ports`."""
+
+    def __init__(self, cluster, network, stack, driver, ports, ca, guarded_ports):
         self.cluster, self.network, self.stack, self.driver = cluster, network, stack, driver
+        self.guarded_ports = guarded_ports
         self.tls, self.offset = ({"ca": ca}, TLS_PORT_OFFSET) if ca else ({}, 0)
         number = next(numbers)
         self.name, self.address = f"{driver.name if driver else 'command'}-{number}", f"127.1.{number}.1"
@@ -70,7 +75,7 @@ class Scene:
         return lambda: "working" in program.output(), lambda: program.process.poll() is not None
 
     def forget(self):
-        self.network.forget(self.address, [port + self.offset for port in self.cluster.ports.values()])
+        self.network.forget(self.address, [port + self.offset for port in self.guarded_ports])
 
     def expect(self, condition, start, limit_s, what):
         eventually(lambda: condition() or time.monotonic() > start + limit_s, what)
@@ -145,31 +150,35 @@ LIBRARIES = [partial(forgotten_idle_connections_delay_a_call_only_once, do="lock
              a_worker_and_a_watch_replace_their_forgotten_connections]
 
 
-def cross(directory, drivers, start, behind_nginx=(), flags=(), ca=None):
+def cross(directory, drivers, behind_nginx=(), flags=(), ca=None, keepalives=True):
     """Runs each case with each client, with one endpoint and with three."""
     with lossy_network() as network, ExitStack() as stack:
-        cluster = stack.enter_context(start(ExposedCluster(directory, 3, *STEADY, *flags)))
+        cluster = stack.enter_context(ExposedCluster(directory, 3, *STEADY, *flags))
         inside = [stack.enter_context(Driver(each.name, each.command, directory)) for each in drivers]
         ports = list(cluster.ports.values())
+        if not keepalives:
+            ports = [stack.enter_context(Proxy("nginx", directory / str(port), STRIPPING_NGINX.replace("NODE", str(port)))).port
+                     for port in ports]
         plan = [(case, driver, endpoints) for endpoints in (ports[:1], ports)
                 for driver in [*inside, None] for case in ALL_CLIENTS + (LIBRARIES if driver else [])]
         if behind_nginx:
             nginx = stack.enter_context(Proxy("nginx", directory / "nginx", NGINX.replace("NODE", str(ports[0]))))
             plan += [(case, driver, [nginx.port]) for driver in [*inside, None] for case in behind_nginx]
-        together(*(partial(case, Scene(cluster, network, stack, driver, endpoints, ca)) for case, driver, endpoints in plan))
+        together(*(partial(case, Scene(cluster, network, stack, driver, endpoints, ca, ports))
+                   for case, driver, endpoints in plan))
 
 
 @pytest.mark.timing
 def test_every_client_recovers(tmp_path, drivers):
     """Behind the proxy, the forgotten connection is the one between the proxy and the node."""
     need("nginx")
-    cross(tmp_path, drivers, lambda cluster: cluster, [a_waiter_replaces_its_forgotten_connection])
+    cross(tmp_path, drivers, [a_waiter_replaces_its_forgotten_connection])
 
 
 @pytest.mark.campaign
-@needs_released
-def test_every_client_recovers_without_the_keepalives_of_a_node(tmp_path, drivers):
-    cross(tmp_path, drivers, lambda cluster: run(RELEASED, cluster.start))
+def test_every_client_recovers_behind_a_proxy_that_prevents_keepalives(tmp_path, drivers):
+    need("nginx")
+    cross(tmp_path, drivers, keepalives=False)
 
 
 @pytest.mark.campaign
@@ -179,4 +188,4 @@ def test_every_client_recovers_with_tls(tmp_path, drivers):
     cert, key = map(str, authority.certificate("node", names=",".join(f"IP:127.1.{number}.1" for number in range(256))))
     for driver in drivers:  # The handshakes of all drivers together would overload a small machine.
         (directory := tmp_path / driver.name).mkdir()
-        cross(directory, [driver], lambda cluster: cluster, flags=["--tls-cert", cert, "--tls-key", key], ca=str(authority.ca))
+        cross(directory, [driver], flags=["--tls-cert", cert, "--tls-key", key], ca=str(authority.ca))

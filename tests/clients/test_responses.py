@@ -59,6 +59,17 @@ def test_keepalives_without_a_usable_response_are_retried(everyone, inner):
         assert len(waits(relay)) == 2, t.name
 
 
+def test_a_worker_stops_if_it_cannot_learn_when_a_timeout_ends(everyone):
+    @everyone
+    def _(t):
+        id = t.api("POST", "queues/{}/tasks", {"payload": {"do": "hold"}, "timeout": "10s"})["id"]
+        extended, late = success({"id": id, "expires_in_ms": LONG * 1000, "timeout_left_ms": None}), first(0.6, "/claim")
+        relay = t.relay(lambda request: extended if "/extend" in request.target else late(request))
+        worker = t.client([relay.url]).send("work", queue=t.name, ttl=LONG)
+        assert "too old" in worker.error("other")["message"] and not worker.seen("task"), worker
+        eventually(lambda: t.task(id)["state"] == "ready", f"{t.name} returns its task")
+
+
 def test_an_error_after_keepalives_is_an_error(everyone):
     @everyone
     def _(t):

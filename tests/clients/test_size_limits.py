@@ -68,8 +68,7 @@ def test_an_error_keeps_its_lines(everyone: Any) -> None:
     everyone(whole, truncated)
 
 
-@pytest.mark.parametrize("rejection", [TOO_LARGE, response(400, "bad_field"), response(409, "cluster_level")],
-                         ids=["proxy", "old_node", "low_level"])
+@pytest.mark.parametrize("rejection", [TOO_LARGE, response(400, "bad_field")], ids=["too_large", "invalid"])
 def test_a_rejected_error_is_shortened(everyone: Any, rejection: bytes) -> None:
     @everyone
     def _(t: Any) -> None:

@@ -11,13 +11,13 @@ const (
 	claimAnyQueues = 100 // The most that a node accepts in one claim.
 	rotationWait   = time.Second
 	rotationRound  = 5 * time.Second // The most that the waits at all queues add up to.
-	rotationPeriod = time.Minute     // After this time, a worker checks whether the cluster has been upgraded.
+	rotationPeriod = time.Minute     // After this time, a worker checks whether a proxy still rejects claimAny.
 
 	// While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues.
 	skipTime = 50 * time.Millisecond
 )
 
-// A claimPlan chooses the claims of a worker. If the cluster cannot wait at several queues, it claims from them in rotation.
+// A claimPlan chooses the claims of a worker. If one claim cannot wait at all queues, it claims from them in rotation.
 type claimPlan struct {
 	queues      []string
 	supported   bool // The cluster has accepted a claim over several queues.
@@ -65,7 +65,7 @@ func (p *claimPlan) observe(r *request, found bool, err error) error {
 		return err
 	}
 	p.supported = err == nil
-	if problem := refusal(err); notForwarded(problem.Status) || problem.Code == "cluster_level" {
+	if notForwarded(refusal(err).Status) {
 		p.rotateUntil, p.emptyClaims = now()+rotationPeriod, 0
 		return nil
 	}

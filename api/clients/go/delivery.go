@@ -11,9 +11,6 @@ import (
 	"coordd/internal/decode"
 )
 
-// claimAgeMax is the most that a task may lose of its timeout if the age of its claim is unknown.
-const claimAgeMax = 5000 * time.Millisecond
-
 // A delivery is what one request has claimed.
 type delivery struct {
 	queue   string
@@ -91,8 +88,9 @@ func (d *delivery) findClaimTime(ctx context.Context, grants []*Grant, start tim
 		return false, err
 	}
 	grants[0].countFrom(sent, t)
-	if t.TimeoutLeftMs == 0 { // The node is too old to report it. A new claim gets the task without a wait.
-		return received-start <= min(timeout/4, claimAgeMax), nil
+	if t.TimeoutLeftMs == 0 {
+		return false, errors.New("coordd: the cluster is too old for this library, because it does not report timeout_left_ms; " +
+			"upgrade it to 0.10.0 or later")
 	}
 	d.claimed = max(start, min(sent+milliseconds(t.TimeoutLeftMs)-timeout, received))
 	return true, nil

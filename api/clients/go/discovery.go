@@ -237,18 +237,13 @@ func (d *Discovery) refresh(ctx context.Context, since int64, options ...Option)
 	return err
 }
 
-// read first waits for a change unless since is 0. Below cluster level 7, it returns the eligible members.
+// read first waits for a change unless since is 0.
 func (d *Discovery) read(ctx context.Context, since int64, options ...Option) (*memberList, error) {
 	origin := &pin{}
 	options = append(options, withPin(origin))
 	yes, limit, version := true, int64(memberPageSize), d.selection.Version
 	query := api.GroupMembersArgs{Group: d.selection.Group, Tag: d.selection.Tag, Version: version, Serving: &yes, Limit: &limit}
 	found, err := d.readPages(ctx, query, since, options)
-	if problem := refusal(err); problem.Status == 400 || problem.Code == "cluster_level" {
-		query.Version, query.Serving, query.Eligible = "", nil, &yes
-		found, err = d.readPages(ctx, query, since, options)
-		found.Members = slices.DeleteFunc(found.Members, func(m api.GroupMember) bool { return version != "" && m.Version != version })
-	}
 	if refusal(err).Code == "group_not_found" {
 		found, err = api.GroupMembers{}, nil
 	}

@@ -33,7 +33,7 @@ func (o *callOptions) copyHeaders() map[string]string {
 	return headers
 }
 
-// argumentsWith omits empty headers, because older nodes reject the field.
+// argumentsWith omits empty headers.
 func (t *NewTask) argumentsWith(options api.Args) api.Args {
 	arguments := api.Args{}
 	if t.Payload != nil {

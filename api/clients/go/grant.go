@@ -44,7 +44,6 @@ type terms struct {
 	CancelRequested bool   `json:"cancel_requested"`
 	Draining        bool
 	OnlyToken       int64 `json:"only_token"`
-	ClusterLevel    int64 `json:"cluster_level"`
 }
 
 // A Grant is a lock, a set of locks, a leadership term, a task claim, a membership, a session or a run of Once.
@@ -79,7 +78,6 @@ type Grant struct {
 	limit                                 time.Duration // An end that no renewal postpones.
 	limitReason                           string
 	vitals                                *vitals // What a member reports with its heartbeats, or nil.
-	knowsLevel                            bool    // The cluster accepts stalled, failed and resume from a member.
 	crashed                               bool    // The release of this membership reports a failure.
 	alone                                 bool    // Its latest renewal failed as an item of a batch.
 	renewing, askedToYield                bool
@@ -222,7 +220,7 @@ func (g *Grant) releaseLocked() (operation string, arguments api.Args) {
 		return "lease.revoke", api.Args{"id": g.lease}
 	case g.kind == lockSetKind:
 		arguments = api.Args{"lease": g.lease, "token": g.token}
-	case g.crashed && g.knowsLevel:
+	case g.crashed:
 		arguments["failed"] = true
 	}
 	return g.kind.release, arguments
@@ -254,7 +252,6 @@ func (g *Grant) countFrom(sent time.Duration, t terms) {
 	lifetime := milliseconds(t.ExpiresInMs)
 	g.ttl, g.heartbeatInterval = max(g.ttl, lifetime), min(lifetime/3, either(milliseconds(t.HeartbeatInMs), never))
 	g.renewedAt, g.renewAt, g.stopAt, g.expiresAt = sent, sent+g.heartbeatInterval, sent+lifetime*3/4, sent+lifetime
-	g.knowsLevel = t.ClusterLevel > 0
 	if g.vitals != nil {
 		g.renewAt = sent + g.vitals.interval(g.heartbeatInterval, g.ttl)
 	}

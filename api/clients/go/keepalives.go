@@ -12,7 +12,7 @@ const (
 // keepalives is what a client knows about the keepalives of one node. It has neither a clock nor I/O.
 // tests/clients/retry_vectors.txt checks it.
 type keepalives struct {
-	echoes     bool          // Its latest response repeated Coord-Echo, so the node is new enough to send keepalives.
+	echoes     bool          // Its latest response repeated Coord-Echo, so no proxy drops the request for keepalives.
 	mutedUntil time.Duration // Until then, a proxy is assumed to buffer them.
 }
 

@@ -136,7 +136,7 @@ func (c *Client) Member(ctx context.Context, group, id string, options MemberOpt
 // joinFirst returns the first membership. With JoinLater, that is one with the token 0 that has already ended.
 func (c *Client) joinFirst(ctx context.Context, options MemberOptions, a acquisition) (*Grant, error) {
 	if !options.JoinLater {
-		return c.join(ctx, options.Health, false, a)
+		return c.join(ctx, options.Health, a)
 	}
 	if options.NoRejoin {
 		return nil, invalid("JoinLater cannot be combined with NoRejoin")
@@ -231,32 +231,17 @@ func (g *Grant) rejoin(ctx context.Context, lost *LostError) (*Grant, error) {
 	// With a takeover, two processes that use the same ID would keep displacing each other.
 	arguments := maps.Clone(g.arguments)
 	if g.Token != 0 {
-		arguments["on_conflict"] = "reject"
+		arguments["on_conflict"], arguments["resume"] = "reject", true
 	}
-	delete(arguments, "initial_health")
-	delete(arguments, "resume")
-	c.mu.Lock()
-	resume := g.knowsLevel
-	c.mu.Unlock()
-	next := acquisition{kind: memberKind, name: g.Name, arguments: arguments, patience: keyRetention}
-	return c.join(ctx, g.vitals.health, resume, next)
+	return c.join(ctx, g.vitals.health, acquisition{kind: memberKind, name: g.Name, arguments: arguments, patience: keyRetention})
 }
 
 // join starts a membership with the current health, so that an unhealthy member is not eligible even briefly.
-func (c *Client) join(ctx context.Context, health func() string, resume bool, a acquisition) (*Grant, error) {
-	full := a
-	full.arguments = withoutZeros(api.Args{"resume": resume})
+func (c *Client) join(ctx context.Context, health func() string, a acquisition) (*Grant, error) {
+	delete(a.arguments, "initial_health")
 	if health != nil {
 		if value := health(); value == "warn" || value == "fail" {
-			full.arguments["initial_health"] = value
-		}
-	}
-	if len(full.arguments) > 0 {
-		maps.Copy(full.arguments, a.arguments)
-		// Older nodes do not know these parameters, and newer ones reject them below their levels.
-		g, err := c.acquire(ctx, full)
-		if problem := refusal(err); problem.Status != 400 && problem.Code != "cluster_level" {
-			return g, err
+			a.arguments["initial_health"] = value
 		}
 	}
 	return c.acquire(ctx, a)

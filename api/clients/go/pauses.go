@@ -33,7 +33,8 @@ func (d draw) stagger(lasted, left time.Duration) time.Duration {
 }
 
 // search returns the pause of an established wait after duplicate_in_flight.
-// All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
+// If a proxy drops Coord-Attempt, all waiters of a dead node repeat their requests until its session has ended.
+// Each attempt is a write.
 func (d draw) search(nodes int, left time.Duration) time.Duration {
 	return min(d.between(3*time.Second, 6*time.Second)/time.Duration(max(nodes, 3)), left/4)
 }

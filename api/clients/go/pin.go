@@ -10,7 +10,7 @@ import (
 const otherCluster = "other_cluster"
 
 // A pin ties requests to the cluster that served the first of them, because a different cluster repeats its tokens, IDs
-// and revisions. It stays empty while the nodes are too old to name their cluster. A nil pin ties nothing.
+// and revisions. A nil pin ties nothing.
 type pin struct{ value atomic.Pointer[string] }
 
 func (p *pin) cluster() string {

@@ -246,7 +246,7 @@ func (g *Grant) renewal(name string) (*request, time.Duration) {
 		r.arguments = api.Args{"id": g.lease}
 	}
 	if g.vitals != nil {
-		r.err = g.vitals.addTo(r.arguments, g.ttl, g.knowsLevel)
+		r.err = g.vitals.addTo(r.arguments, g.ttl)
 	}
 	return r, renewalLimit(g.ttl)
 }
@@ -366,7 +366,7 @@ func (c *Client) renewLeases(group []*Grant) {
 		} else if t.OnlyToken == g.token {
 			g.pin.learn(response.header)
 			g.renewedLocked(response.sentAt, t)
-		} else { // The lease may have outlived the grant, or the node is too old to report that.
+		} else { // The lease may have outlived the grant.
 			g.ownsLease, g.renewAt = false, response.sentAt
 		}
 	}

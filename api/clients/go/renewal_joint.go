@@ -18,7 +18,7 @@ const (
 
 var errJointRejected = errors.New("the batch of renewals was rejected")
 
-// jointSupport records whether grants of different kinds can share a request. Older nodes would count it toward a quota.
+// jointSupport records whether grants of different kinds can share a request. Nodes advertise that in a header.
 type jointSupport struct {
 	advertised  atomic.Bool
 	pausedUntil atomic.Int64

@@ -40,7 +40,7 @@ type transfer struct {
 	began    time.Duration // When the request was written.
 }
 
-// owns reports whether the head may belong to this request. Older nodes and proxies do not repeat Coord-Echo.
+// owns reports whether the head may belong to this request. A proxy may drop Coord-Echo, and its own responses have none.
 func (t *transfer) owns(h head) bool { return len(h.echo) == 0 || bytes.Equal(h.echo, t.echo) }
 
 // A source is the part of a connection that a responseReader needs.

@@ -14,7 +14,7 @@ import (
 
 const (
 	resultBytes, errorBytes = 65536, 16384
-	shortErrorBytes         = 1024 // The limit below cluster level 7.
+	shortErrorBytes         = 1024 // For an error whose report a proxy has rejected.
 )
 
 // A Task is one attempt to run a task whose payload is a T.

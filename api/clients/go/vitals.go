@@ -99,7 +99,7 @@ func (v *vitals) interval(usual, ttl time.Duration) time.Duration {
 }
 
 // addTo adds the values to a heartbeat, or returns an error if the heartbeat must not be sent.
-func (v *vitals) addTo(heartbeat api.Args, ttl time.Duration, acceptsStalled bool) error {
+func (v *vitals) addTo(heartbeat api.Args, ttl time.Duration) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	maps.Copy(heartbeat, v.values)
@@ -110,10 +110,7 @@ func (v *vitals) addTo(heartbeat api.Args, ttl time.Duration, acceptsStalled boo
 	if !v.warned { // The logger may be what blocks the program.
 		go v.log.Warn("coordd: a member is stalled and reports the health fail until Load and Health return", "name", v.name)
 	}
-	heartbeat["health"], v.warned, v.hasStalled = "fail", true, true
-	if acceptsStalled {
-		heartbeat["stalled"] = true
-	}
+	heartbeat["health"], heartbeat["stalled"], v.warned, v.hasStalled = "fail", true, true, true
 	if limit := waitOf(either(v.options.MaxStall, stallTTLs*ttl)); blocked > limit {
 		return fmt.Errorf("its Load or Health function is stalled for longer than MaxStall (%v)", limit)
 	}

@@ -222,7 +222,7 @@ func (w *worker) report(queue string) {
 	}
 	w.exchange(w.finishing, newRequest("queue.next", arguments).pinned(batch[0].grant.pin), slots, func(_ delivery, err error) {
 		delete(w.reporting, queue)
-		if p := refusal(err); p.Status == 400 || p.Status == 413 || p.Status == 422 || p.Code == "cluster_level" {
+		if p := refusal(err); p.Status == 400 || p.Status == 413 || p.Status == 422 {
 			w.isolate(batch, err)
 			return
 		}

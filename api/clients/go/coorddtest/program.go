@@ -17,13 +17,13 @@ const (
 	usageError = 2
 )
 
-// startProgram runs a sandbox, or an ordinary node if the program rejects that command or one of the flags.
+// startProgram runs a sandbox, or an ordinary node if a sandbox does not accept the flags.
 func (n *Node) startProgram(flags []string) {
 	n.t.Helper()
 	directory := n.t.TempDir()
 	address, rejected, log := n.run(directory, flags, "sandbox")
-	if rejected {
-		n.noSandbox = "the program has rejected \"coordd sandbox\"; use a newer coordd, and no flags for a cluster: " + log
+	if rejected && len(flags) > 0 {
+		n.noSandbox = "\"coordd sandbox\" has rejected the flags: " + log
 		address, _, log = n.run(directory, flags, "serve", "--data-dir", filepath.Join(directory, "data"))
 	}
 	if address == "" {

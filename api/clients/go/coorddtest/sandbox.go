@@ -68,13 +68,13 @@ func (n *Node) control(operation string, arguments url.Values) (time.Time, error
 	return result.Time, err
 }
 
-// drainState skips the waits of the queues' ready tasks. The state is not known during an outage, or if the program is too old.
+// drainState skips the waits of the queues' ready tasks. The state is not known during an outage, or without a sandbox.
 func (n *Node) drainState(queues []string) (state controlResult, known bool) {
 	n.t.Helper()
 	content, err := json.Marshal(map[string][]string{"queues": append([]string{}, queues...)})
 	n.check(err)
 	state, err = n.call("drain", url.Values{}, content)
-	if n.noSandbox != "" || state.Status == http.StatusNotFound || state.Status == http.StatusServiceUnavailable {
+	if n.noSandbox != "" || state.Status == http.StatusServiceUnavailable {
 		return state, false
 	}
 	n.check(err)

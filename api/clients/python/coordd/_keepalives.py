@@ -16,7 +16,7 @@ class Keepalives:
         self._echoes, self._muted_until = False, -math.inf
 
     def responded(self, echoed: bool) -> None:
-        """Nodes that repeat Coord-Echo also send keepalives."""
+        """A proxy that drops Coord-Echo probably also drops the request for keepalives."""
         self._echoes = echoed
 
     def silent(self, had_head: bool, new_connection: bool, time: float) -> None:

@@ -18,5 +18,6 @@ def stagger(lasted: float, left: float, draw: float) -> float:
 def search(nodes: int, left: float, draw: float) -> float:
     """Returns the pause of an established wait after duplicate_in_flight.
 
-    Below level 9, all waiters of a dead node repeat their requests until its session has ended, and each attempt is a write."""
+    If a proxy drops Coord-Attempt, all waiters of a dead node repeat their requests until its session has ended.
+    Each attempt is a write."""
     return min(3 * (1 + draw) / max(nodes, 3), left / 4)

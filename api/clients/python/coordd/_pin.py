@@ -6,7 +6,7 @@ OTHER_CLUSTER = "other_cluster"
 
 
 class Pin:
-    """It takes the cluster of its first successful request, and stays empty while the nodes are too old to name theirs."""
+    """It takes the cluster of its first successful request."""
 
     __slots__ = ("cluster",)
 

@@ -10,7 +10,7 @@ const ROUND_WAIT = 5000;
 const SKIP_TIME = 50; // While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues.
 const FALLBACK_PERIOD = 60_000;
 
-/** One claim waits at all queues. If the cluster is too old for that, the queues take turns. */
+/** One claim waits at all queues. If a proxy does not forward that claim, the queues take turns. */
 export class Claims {
   #supported = false;
   #fallbackUntil = 0;
@@ -46,7 +46,7 @@ export class Claims {
 
   /** Returns whether the error only means that the queues must take turns. */
   fallBack(operation: string, error: unknown): boolean {
-    const missing = error instanceof Refused && ([404, 405].includes(error.status) || error.code === "cluster_level");
+    const missing = error instanceof Refused && [404, 405].includes(error.status);
     if (operation !== "queue.claim_any" || !missing) return false;
     this.#supported = false;
     this.#fallbackUntil = now() + FALLBACK_PERIOD;

@@ -117,7 +117,7 @@ export class Connections extends NodeState {
     return socket.once("close", () => this.#waits--);
   }
 
-  /** Throws if the response belongs to a different request. Older nodes and proxies send no echo. */
+  /** Throws if the response belongs to a different request. A proxy may drop the echo, and its own responses have none. */
   checkEcho({ echo, fromNode }: Response, expected: string): void {
     if (echo && echo !== expected) {
       this.config.warn(`closed a connection to ${this.label}, which delivered the response to a different request`);

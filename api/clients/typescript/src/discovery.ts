@@ -173,20 +173,9 @@ class WatchedGroup implements Discovery {
     this.#snapshot.members = members;
   }
 
-  /** With `since`, it first waits for a change. Below cluster level 7, it returns the eligible members. */
+  /** With `since`, it first waits for a change. */
   async #read(since: number, patience?: number): Promise<Snapshot> {
-    try {
-      return await this.#readPages({ ...this.#query, serving: true }, since, patience);
-    } catch (error) {
-      if (!(error instanceof Refused && (error.status === 400 || error.code === "cluster_level"))) throw error;
-    }
-    const { version, ...query } = this.#query;
-    const found = await this.#readPages({ ...query, eligible: true }, since, patience);
-    return { ...found, members: found.members.filter((member) => !version || member.version === version) };
-  }
-
-  async #readPages(query: Fields, since: number, patience: number | undefined): Promise<Snapshot> {
-    const [{ signal }, pin] = [this.#following, new Pin()];
+    const [{ signal }, pin, query] = [this.#following, new Pin(), { ...this.#query, serving: true }];
     const read = async (args: Fields) => {
       signal.throwIfAborted();
       const request = new Request("group.members", args, { pin });

@@ -320,7 +320,7 @@ export class Keeper {
         tenure.pin.learn(pin.cluster);
         tenure.renewed(sent, response);
       } else {
-        // The lease may have outlived the grant, or the node is too old to report that.
+        // The lease may have outlived the grant.
         tenure.ownsLease = false;
         tenure.renewAt = sent;
       }

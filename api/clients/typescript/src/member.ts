@@ -53,17 +53,9 @@ export async function join(keeper: Keeper, group: string, id: string, options: M
 }
 
 /** Starts a membership with the current health, so that an unhealthy member is not eligible even briefly. */
-async function begin(keeper: Keeper, goal: Goal, { health, resume }: Fields, options: SendOptions): Promise<Tenure> {
+function begin(keeper: Keeper, goal: Goal, { health }: Fields, options: SendOptions): Promise<Tenure> {
   const initial = health === "warn" || health === "fail" ? health : undefined;
-  if (initial || resume) {
-    try {
-      return await acquire(keeper, { ...goal, args: { ...goal.args, initial_health: initial, resume } }, options);
-    } catch (error) {
-      // Older nodes do not know these parameters, and newer ones reject them below their levels.
-      if (!(error instanceof Refused && (error.status === 400 || error.code === "cluster_level"))) throw error;
-    }
-  }
-  return acquire(keeper, goal, options);
+  return acquire(keeper, initial ? { ...goal, args: { ...goal.args, initial_health: initial } } : goal, options);
 }
 
 export class MemberHandle implements Member, Scoped {
@@ -188,12 +180,11 @@ export class MemberHandle implements Member, Scoped {
     const first = !previous.data.token;
     if (!first && !this.#draining) keeper.warn(`${previous.error.message}; joining again`);
     // With a takeover, two processes that use the same ID would keep displacing each other.
-    const goal = first ? this.#goal : { ...this.#goal, args: { ...this.#goal.args, on_conflict: "reject" } };
+    const goal = first ? this.#goal : { ...this.#goal, args: { ...this.#goal.args, on_conflict: "reject", resume: true } };
     const options = { patience: KEY_RETENTION, signal, background: true };
     while (!this.#lost && !this.#draining && !this.#leaving.signal.aborted) {
       try {
-        const next = (await this.#resume(previous, signal))
-          ?? (await begin(keeper, goal, { ...this.#heartbeat(), resume: previous.memberFlag }, options));
+        const next = (await this.#resume(previous, signal)) ?? (await begin(keeper, goal, this.#heartbeat(), options));
         if (this.#leaving.signal.aborted) keeper.later(() => keeper.release(next));
         else this.#current = this.#adopt(next);
         if (this.#draining) await this.#sendDrain();

@@ -2,7 +2,7 @@
 
 import { Refused } from "./errors.js";
 
-/** It takes the cluster of its first successful request, and stays empty while the nodes are too old to name theirs. */
+/** It takes the cluster of its first successful request. */
 export class Pin {
   constructor(public cluster = "") {}
 

@@ -55,7 +55,6 @@ function outgoing(target: Target, value: unknown, ...layers: (api.TaskOptions | 
   return { queue, name: named?.name, payload: named ? named.payload(value as never) : value, headers, options };
 }
 
-/** Empty headers are left out, because older nodes reject the parameter. */
 function fieldsOf({ payload, headers, options }: api.OutgoingTask): Fields {
   return Object.assign(snakeCase(options), { payload, headers: Object.keys(headers).length ? headers : undefined });
 }

@@ -51,7 +51,8 @@ export function stagger(lasted: number, left: number, draw: number): number {
 
 /**
  * Returns the pause of an established wait after duplicate_in_flight.
- * All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
+ * If a proxy drops Coord-Attempt, all waiters of a dead node repeat their requests until its session has ended.
+ * Each attempt is a write.
  */
 export function searchPause(nodes: number, left: number, draw: number): number {
   return Math.min((3000 + 3000 * draw) / Math.max(nodes, 3), left / 4);
@@ -67,7 +68,7 @@ export class Keepalives {
   #echoes = false;
   #mutedUntil = -Infinity;
 
-  /** Only nodes that repeat Coord-Echo send keepalives. */
+  /** A proxy that drops Coord-Echo probably also drops the request for keepalives. */
   responded(echoed: boolean): void {
     this.#echoes = echoed;
   }

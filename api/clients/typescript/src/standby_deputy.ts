@@ -16,7 +16,7 @@ export class Deputy extends Tenure {
     this.#overdueAt = this.renewAt;
     // A heartbeat without a load resets it to 0, which would direct requests to the blocked member.
     if (this.kind === "member") {
-      this.heartbeat = () => ({ load: this.load, ...(this.stalledFor > 0 && { health: "fail", stalled: this.memberFlag }) });
+      this.heartbeat = () => ({ load: this.load, ...(this.stalledFor > 0 && { health: "fail", stalled: true }) });
     }
     this.onLost = () => {
       if (this.code) report({ id, lost: this.reason ?? "", code: this.code });

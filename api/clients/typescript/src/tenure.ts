@@ -31,7 +31,6 @@ export interface Renewal {
   yield?: object | null;
   cancel_requested?: boolean;
   draining?: boolean;
-  cluster_level?: number | null;
 }
 
 /** The fields that the library reads from the response that grants something. */
@@ -125,11 +124,6 @@ export class Tenure {
   get maxStall(): number {
     const bounded = this.kind === "election" || this.kind === "member";
     return waitOf(this.args.max_stall ?? (bounded ? STALL_TTLS * this.ttl : Infinity));
-  }
-
-  /** The value for `stalled`, `failed` and `resume`, which only a cluster that reports its level accepts. */
-  get memberFlag(): true | undefined {
-    return this.data.cluster_level ? true : undefined;
   }
 
   get label(): string {
@@ -266,7 +260,7 @@ export class Tenure {
     const { kind, name, data: { lease, token } } = this;
     const options = { repeatable: true, lane: "ending", pin: this.pin } as const;
     if (this.unrepeatable) return new Request("lease.revoke", { id: lease }, options);
-    if (this.crashed) return new Request("group.leave", { ...this.identity(), failed: this.memberFlag }, options);
+    if (this.crashed) return new Request("group.leave", { ...this.identity(), failed: true }, options);
     const args = kind === "locks" ? { lease, token } : kind === "once" ? { name, token } : this.identity();
     return new Request(OPERATIONS[kind].release, args, options);
   }

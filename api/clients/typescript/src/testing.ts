@@ -104,7 +104,7 @@ async function runUntilEmpty({ sandbox }: Server, client: Coordd, queues: string
   const stop = new AbortController();
   const watch = async () => {
     for (let previous; !stop.signal.aborted; await sleep(DRAIN_INTERVAL)) {
-      const state = await sandbox?.drain(queues);
+      const state = await sandbox.drain(queues);
       if (state?.advanced) advanced = true;
       if (state?.empty) return;
       if (state) continue;
@@ -121,7 +121,7 @@ async function runUntilEmpty({ sandbox }: Server, client: Coordd, queues: string
 interface Server extends Pick<Program, "url" | "end"> {
   /** The connections of the sandbox's operations and of redirected clients. */
   nodes: Nodes;
-  sandbox: Sandbox | undefined;
+  sandbox: Sandbox;
 }
 
 async function obtainServer({ binary, onWarning }: TestNodeOptions): Promise<Server> {
@@ -132,24 +132,19 @@ async function obtainServer({ binary, onWarning }: TestNodeOptions): Promise<Ser
     const sandbox = new Sandbox(shared, nodes);
     return { url: shared, nodes, sandbox, end: await sandbox.reserve() };
   }
-  const { url, isSandbox, end } = await startProgram(binary);
+  const { url, end } = await startProgram(binary);
   const nodes = connect(url);
-  return { url, nodes, sandbox: isSandbox ? new Sandbox(url, nodes) : undefined, end };
-}
-
-async function control({ sandbox }: Server, operation: string, args: Record<string, string>): Promise<Date> {
-  if (!sandbox) throw new Error(`${operation} needs a sandbox, but the program has rejected "coordd sandbox"; use a newer coordd`);
-  return sandbox.call(operation, args);
+  return { url, nodes, sandbox: new Sandbox(url, nodes), end };
 }
 
 /** The methods that control time and failures. */
-function controls(server: Server, client: Coordd, holders: Holders) {
+function controls(sandbox: Sandbox, client: Coordd, holders: Holders) {
   /** The current outage, and how far the clock has been advanced during it. */
   let outage: { length: number } | undefined;
   const endOutage = async (which = outage) => {
     if (!outage || which !== outage) return;
     outage = undefined;
-    await control(server, "outage", { for: "0" });
+    await sandbox.call("outage", { for: "0" });
   };
   const requireService = () => {
     if (outage) throw new Error("lose cannot reach the node during an outage; advance the clock by the grant's TTL instead");
@@ -157,14 +152,14 @@ function controls(server: Server, client: Coordd, holders: Holders) {
   const methods: Pick<TestNode, "advance" | "outage" | "lose" | "loseLock"> = {
     async advance(duration) {
       const length = milliseconds(duration, "the duration");
-      const time = await control(server, "advance", { by: `${length}ms` });
+      const time = await sandbox.call("advance", { by: `${length}ms` });
       if (outage) holders.signalOutlasted((outage.length += length));
       else await holders.signalEnded();
       return time;
     },
     async outage() {
       if (outage) throw new Error("an outage is already in progress");
-      await control(server, "outage", { for: ENDLESS });
+      await sandbox.call("outage", { for: ENDLESS });
       const started = (outage = { length: 0 });
       const end = () => endOutage(started);
       return { end, [Symbol.asyncDispose]: end };
@@ -190,7 +185,7 @@ function controls(server: Server, client: Coordd, holders: Holders) {
 export async function startNode({ binary, time, ...options }: TestNodeOptions = {}): Promise<TestNode> {
   const server = await obtainServer({ binary, ...options });
   try {
-    if (time !== undefined) await control(server, "reset", { time: typeof time === "string" ? time : time.toISOString() });
+    if (time !== undefined) await server.sandbox.call("reset", { time: typeof time === "string" ? time : time.toISOString() });
     return await attach(server, options);
   } catch (error) {
     await server.end();
@@ -205,7 +200,7 @@ async function attach(server: Server, options: TestNodeOptions): Promise<TestNod
   const client = new Coordd(url, { ...options, middleware, ...NO_CREDENTIALS });
   await client.delete("coordd-test/absent", { timeout: "60s" }); // After a write, the node knows its cluster.
   const holders = new Holders((await exchange(nodes, "GET", "/livez")).cluster);
-  const { methods, endOutage } = controls(server, client, holders);
+  const { methods, endOutage } = controls(server.sandbox, client, holders);
   const endRedirect = redirectTo(nodes);
   const close = async () => {
     holders.signalRedirected();

@@ -10,12 +10,10 @@ import { createInterface } from "node:readline";
 import { deadline } from "./time.js";
 
 const START_LIMIT = 60_000;
-const USAGE_ERROR = 2;
 const ADVICE = "install coordd-server, put coordd on the PATH, set COORD_BINARY to its path, or set COORDD_SANDBOX_URL";
 
 export interface Program {
   url: string;
-  isSandbox: boolean;
   /** Ends the node and deletes its data. */
   end(): Promise<void>;
 }
@@ -31,17 +29,13 @@ function packagedBinary(): string | undefined {
   return load("coordd-server").binary;
 }
 
-/** Returns when the node is ready. It is an ordinary node if the program is too old for a sandbox. */
-export function startProgram(binary: string | undefined): Promise<Program> {
-  return launch(binary || process.env.COORD_BINARY || packagedBinary() || "coordd", true);
-}
-
-async function launch(binary: string, isSandbox: boolean): Promise<Program> {
+/** Runs a sandbox, and returns when it is ready. */
+export async function startProgram(chosen: string | undefined): Promise<Program> {
+  const binary = chosen || process.env.COORD_BINARY || packagedBinary() || "coordd";
   const directory = mkdtempSync(join(tmpdir(), "coordd-test-"));
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("COORDD_")));
-  const command = isSandbox ? ["sandbox"] : ["serve", "--data-dir", join(directory, "data")];
-  const args = [...command, "--listen", "127.0.0.1:0", "--log-format", "json"];
-  if (isSandbox) env.COORDD_SANDBOX_FIXTURE = "1"; // If this process is killed, the sandbox exits and deletes the directory.
+  const args = ["sandbox", "--listen", "127.0.0.1:0", "--log-format", "json"];
+  env.COORDD_SANDBOX_FIXTURE = "1"; // If this process is killed, the sandbox exits and deletes the directory.
   const child = spawn(binary, args, { env: { ...env, TMPDIR: directory }, stdio: ["pipe", "ignore", "pipe"] });
   const handles = [child, child.stdin as Socket, child.stderr as Socket];
   const closed = new Promise<undefined>((resolve) => child.once("close", () => resolve(undefined)));
@@ -65,9 +59,8 @@ async function launch(binary: string, isSandbox: boolean): Promise<Program> {
   const address = await Promise.race([ready, closed]).finally(deadline(START_LIMIT, remove));
   if (!address) {
     await end();
-    if (isSandbox && child.exitCode === USAGE_ERROR) return launch(binary, false);
     throw new Error(`cannot start ${binary}: ${problem}; ${ADVICE}`);
   }
   for (const handle of handles) handle.unref(); // A test that forgets to stop the node still ends.
-  return { url: `http://${address}`, isSandbox, end };
+  return { url: `http://${address}`, end };
 }

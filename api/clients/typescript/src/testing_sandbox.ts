@@ -53,11 +53,11 @@ export class Sandbox {
     return this.#resultOf(operation, response).time;
   }
 
-  /** Skips the waits of the queues' ready tasks. Returns nothing during an outage, or if the sandbox is too old. */
+  /** Skips the waits of the queues' ready tasks. Returns nothing during an outage. */
   async drain(queues: string[]): Promise<DrainState | undefined> {
     const body = JSON.stringify({ queues, ...this.#owner });
     const response = await exchange(this.nodes, "POST", "/v1/sandbox/drain", ADVANCE_LIMIT, body);
-    return [404, 503].includes(response.status) ? undefined : this.#resultOf("drain", response);
+    return response.status === 503 ? undefined : this.#resultOf("drain", response);
   }
 
   #resultOf(operation: string, response: Response): DrainState & { time: Date } {

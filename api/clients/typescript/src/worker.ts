@@ -23,8 +23,7 @@ import type { TaskFinished } from "./types.js";
 const BATCH_ITEMS = 256;
 const BATCH_BYTES = 1_000_000;
 const RESULT_BYTES = 65_536;
-const SHORT_ERROR_BYTES = 1024; // The limit below cluster level 7.
-const CLAIM_AGE_MAX = 5000; // The most that a task may lose of its timeout if the age of its claim is unknown.
+const SHORT_ERROR_BYTES = 1024; // For an error whose report a proxy has rejected.
 const SIGNAL_GRACE = 1000; // How long handlers have to react to the stop signal before their tasks are released.
 const REPORT_GRACE = 3000; // How long the last reports and releases may take after that.
 const HUNG_AFTER = 5000;
@@ -198,8 +197,7 @@ class Worker<Payload> {
       });
     } catch (error) {
       if (isOtherCluster(error)) return batch.forEach(({ tenure }) => this.#warnUnreported(tenure, error));
-      const rejected = error instanceof Refused && ([400, 413, 422].includes(error.status) || error.code === "cluster_level");
-      if (rejected) return this.#isolate(batch, error);
+      if (error instanceof Refused && [400, 413, 422].includes(error.status)) return this.#isolate(batch, error);
       await this.#handleFailure(error);
       if (!this.setup.stopping.aborted) this.#reports.push(...batch.filter((each) => now() < each.tenure.expiresAt));
     }
@@ -279,8 +277,8 @@ class Worker<Payload> {
       const { value, sent } = await this.keeper.nodes.send<Renewal>(shortest.renewal(), { signal, limit });
       tenures[0]?.countFrom(sent, value);
       if (value.timeout_left_ms) return Math.max(start, Math.min(sent + value.timeout_left_ms - timeout, received));
-      // The node is too old to report the time left. A new claim gets the task without a wait.
-      return received - start <= Math.min(timeout / 4, CLAIM_AGE_MAX) ? start : undefined;
+      throw new Error("the cluster is too old for this library, because it does not report timeout_left_ms; "
+        + "upgrade it to 0.10.0 or later");
     } catch (error) {
       if (error instanceof Refused) return undefined;
       throw error;

@@ -5,13 +5,13 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Chooses the claims of a worker. If the cluster cannot wait at several queues, it claims from them in rotation. */
+/** Chooses the claims of a worker. If one claim cannot wait at all queues, it claims from them in rotation. */
 final class ClaimPlan {
     static final String CLAIM_ANY = "queue.claim_any";
 
     private static final int CLAIM_ANY_QUEUES = 100; // A node accepts no more in one claim.
     private static final Duration ROTATION_ROUND = Duration.ofSeconds(5); // Each queue gets a fifth of it at most.
-    /** After this time, a worker checks whether the cluster has been upgraded. */
+    /** After this time, a worker checks whether a proxy still rejects the claim over several queues. */
     private static final long ROTATION_PERIOD = 60 * Clock.SECOND;
     /** While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues. */
     private static final long SKIP_TIME = 50 * Clock.MILLISECOND;
@@ -64,8 +64,7 @@ final class ClaimPlan {
         skipUntil.put(claim.request.arguments.get("queue"), Clock.now() + (emptyClaims == 0 ? 0 : SKIP_TIME * queues.size()));
         if (claim.request.route.name().equals(CLAIM_ANY)) {
             supported = claim.error == null;
-            if (claim.error instanceof RefusedException refused
-                    && (Outcome.NOT_FORWARDED.contains(refused.status()) || refused.hasCode("cluster_level"))) {
+            if (claim.error instanceof RefusedException refused && Outcome.NOT_FORWARDED.contains(refused.status())) {
                 rotateUntil = Clock.now() + ROTATION_PERIOD;
                 emptyClaims = 0;
                 return null;

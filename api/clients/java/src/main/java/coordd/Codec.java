@@ -40,7 +40,7 @@ import java.util.stream.Stream;
 
 /** Converts between Java values and JSON trees, in the format that all libraries use for named tasks. */
 final class Codec {
-    /** It decodes a missing primitive as zero, which suits the responses of older nodes. */
+    /** It decodes a missing primitive as zero, as {@link Json#as} specifies. */
     static final Codec LENIENT = new Codec(false);
     static final Codec STRICT = new Codec(true);
 

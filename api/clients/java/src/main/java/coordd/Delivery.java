@@ -11,9 +11,6 @@ import java.util.Objects;
 final class Delivery {
     static final String TIMED_OUT = "the task's timeout is about to end";
 
-    /** The most that a task may lose of its timeout if the age of its claim is unknown. */
-    private static final long CLAIM_AGE_MAX = 5 * Clock.SECOND;
-
     final Request request;
     /** It is empty unless the claim is valid. */
     List<Tenure> tasks = List.of();
@@ -88,8 +85,9 @@ final class Delivery {
         }
         received.get(0).countFrom(reply.sentAt(), reply.body().number("expires_in_ms") * Clock.MILLISECOND);
         long left = reply.body().number("timeout_left_ms") * Clock.MILLISECOND;
-        if (left == 0) { // The node is too old to report it. A new claim gets the task without a wait.
-            return arrival - claimed <= Math.min(timeout / 4, CLAIM_AGE_MAX);
+        if (left == 0) {
+            throw new CoorddException("the cluster is too old for this library, because it does not report timeout_left_ms; "
+                    + "upgrade it to 0.10.0 or later");
         }
         claimed = Math.max(claimed, Math.min(reply.sentAt() + left - timeout, arrival));
         return true;

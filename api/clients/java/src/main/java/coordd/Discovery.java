@@ -161,23 +161,9 @@ public final class Discovery implements AutoCloseable {
         }
     }
 
-    /** It first waits for a change unless {@code since} is 0. Below cluster level 7, it returns the eligible members. */
+    /** It first waits for a change unless {@code since} is 0. */
     private Snapshot read(Signal stop, long since) {
-        try {
-            return readPages(stop, selection.with("serving", true).arguments(), since);
-        } catch (RefusedException e) {
-            if (!e.hasStatus(400) && !e.hasCode("cluster_level")) {
-                throw e;
-            }
-        }
-        Map<String, Object> query = selection.with("eligible", true).arguments();
-        Object version = query.remove("version");
-        Snapshot found = readPages(stop, query, since);
-        return version == null || "".equals(version) ? found : new Snapshot(
-                found.members.stream().filter(each -> version.equals(each.version())).toList(), found.revision, found.pin);
-    }
-
-    private Snapshot readPages(Signal stop, Map<String, Object> query, long since) {
+        Map<String, Object> query = selection.with("serving", true).arguments();
         Pin pin = new Pin();
         try {
             Api.GroupMembers changed = since == 0 ? null : page(stop, pin, query, Map.of("since", since, "wait", POLL_WAIT));

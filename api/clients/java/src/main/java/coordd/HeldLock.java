@@ -56,7 +56,7 @@ public final class HeldLock extends Grant {
         return keeper.jobs.start(change(Map.of("mode", "semaphore", "permits", permits), maxWait));
     }
 
-    /** Raises the TTL to at least this duration, and keeps the token. It needs cluster level 7, and fails in a session. */
+    /** Raises the TTL to at least this duration, and keeps the token. It fails in a session. */
     public void extend(Duration ttl) throws InterruptedException {
         keeper.jobs.block(extension(ttl));
     }

@@ -18,7 +18,7 @@ final class Keepalives {
     private volatile boolean echoes;
     private volatile long mutedUntil = -Clock.NEVER;
 
-    /** The nodes that repeat Coord-Echo also send keepalives. */
+    /** A proxy that drops Coord-Echo probably also drops the request for keepalives. */
     void responded(boolean echoed) {
         echoes = echoed;
     }

@@ -355,7 +355,7 @@ final class Keeper {
                 } else if (terms.number("only_token") == tenure.token) {
                     tenure.pin.learn(request.pin.cluster());
                     renewed(tenure, new Reply(terms, reply.sentAt()));
-                } else { // The lease may have outlived the grant, or the node is too old to report that.
+                } else { // The lease may have outlived the grant.
                     tenure.ownsLease = false;
                     tenure.renewAt = reply.sentAt();
                 }

@@ -27,7 +27,7 @@ public final class Member extends Grant {
     }
 
     Member start(Signal stop) {
-        follow(options.joinsLater ? absent() : join(stop, options, vitals.health(), false, keeper.transport.timeout));
+        follow(options.joinsLater ? absent() : join(stop, options, vitals.health(), keeper.transport.timeout));
         if (options.load != null || options.health != null) {
             sample();
         }
@@ -128,23 +128,9 @@ public final class Member extends Grant {
     }
 
     /** Joins with the current health, so that an unhealthy member is not eligible even briefly. */
-    private Tenure join(Signal stop, MemberOptions settings, String health, boolean resume, long patience) {
-        boolean unhealthy = health != null && !health.equals("pass");
-        if (unhealthy || resume) {
-            MemberOptions full = unhealthy ? settings.with("initial_health", health) : settings;
-            try {
-                return acquire(stop, resume ? full.with("resume", true) : full, patience);
-            } catch (RefusedException e) { // Older nodes do not know these parameters, and newer ones need a level for them.
-                if (!e.hasStatus(400) && !e.hasCode("cluster_level")) {
-                    throw e;
-                }
-            }
-        }
-        return acquire(stop, settings, patience);
-    }
-
-    private Tenure acquire(Signal stop, MemberOptions settings, long patience) {
-        Acquisition acquisition = new Acquisition(keeper, Kind.MEMBER, name, settings.arguments());
+    private Tenure join(Signal stop, MemberOptions settings, String health, long patience) {
+        MemberOptions full = health == null || health.equals("pass") ? settings : settings.with("initial_health", health);
+        Acquisition acquisition = new Acquisition(keeper, Kind.MEMBER, name, full.arguments());
         acquisition.patience = patience;
         return acquisition.run(stop);
     }
@@ -197,8 +183,8 @@ public final class Member extends Grant {
             }
         }
         // With a takeover, two processes that use the same ID would keep displacing each other.
-        MemberOptions settings = previous.token == 0 ? options : options.rejectIfAlive();
-        return join(stop, settings, vitals.lastHealth, previous.knowsLevel, Transport.KEY_RETENTION);
+        MemberOptions settings = previous.token == 0 ? options : options.rejectIfAlive().with("resume", true);
+        return join(stop, settings, vitals.lastHealth, Transport.KEY_RETENTION);
     }
 
     /** Runs apart from the heartbeats, so that a slow function does not delay them. */

@@ -28,7 +28,8 @@ final class Pauses {
 
     /**
      * Returns the pause of an established wait after duplicate_in_flight.
-     * All waiters of a dead node repeat their requests until its session has ended, and each attempt is a write.
+     * If a proxy drops Coord-Attempt, all waiters of a dead node repeat their requests until its session has ended.
+     * Each attempt is a write.
      */
     static long search(int nodes, long left, double draw) {
         return Math.min(between(3 * Clock.SECOND, 6 * Clock.SECOND, draw) / Math.max(nodes, 3), left / 4);

@@ -5,7 +5,7 @@ import java.util.stream.Stream;
 
 /**
  * Ties requests to the cluster that served the first of them, because a different cluster repeats its tokens, IDs and
- * revisions. It stays empty while the nodes are too old to name their cluster.
+ * revisions.
  */
 final class Pin {
     static final String OTHER_CLUSTER = "other_cluster";

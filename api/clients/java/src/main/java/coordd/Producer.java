@@ -35,7 +35,7 @@ final class Producer {
         }
         Map<String, Object> task = new LinkedHashMap<>(call.arguments);
         task.put("payload", encoded);
-        task.compute("headers", (name, given) -> headers.isEmpty() ? null : headers); // Older nodes reject the field.
+        task.compute("headers", (name, given) -> headers.isEmpty() ? null : headers);
         return task;
     }
 

@@ -36,7 +36,7 @@ final class Release {
             return Request.repeatable("lease.revoke", Map.of("id", tenure.lease), Request.Priority.FINISHING);
         }
         boolean isSet = tenure.kind == Kind.LOCK_SET;
-        Map<String, ?> more = tenure.crashed && tenure.knowsLevel ? Map.of("failed", true) : Map.of();
+        Map<String, ?> more = tenure.crashed ? Map.of("failed", true) : Map.of();
         Map<String, Object> arguments = isSet ? Map.of("lease", tenure.lease, "token", tenure.token) : tenure.identity(more);
         return Request.repeatable(tenure.kind.release, arguments, Request.Priority.FINISHING);
     }

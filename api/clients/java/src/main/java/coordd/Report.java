@@ -14,7 +14,7 @@ import java.util.stream.Stream;
 final class Report {
     private static final int RESULT_BYTES = 65536;
     private static final int ERROR_BYTES = 16384;
-    private static final int SHORT_ERROR_BYTES = 1024; // This is the limit below cluster level 7.
+    private static final int SHORT_ERROR_BYTES = 1024; // This applies to an error whose report a proxy has rejected.
     private static final int CAUSES = 16;
 
     final Tenure tenure;

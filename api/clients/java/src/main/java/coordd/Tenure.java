@@ -35,8 +35,6 @@ final class Tenure {
     volatile Request doubtfulChange;
     /** At-most-once work has started, so the release must not reopen it. */
     volatile boolean unrepeatable;
-    /** The cluster reports its level, so it accepts stalled, failed and resume from a member. */
-    volatile boolean knowsLevel;
     /** The release of this membership reports a failure. */
     volatile boolean crashed;
     /** The session whose lease a lock uses, or null. */
@@ -73,7 +71,6 @@ final class Tenure {
         Json terms = reply.body();
         countFrom(reply.sentAt(), terms.number("expires_in_ms") * Clock.MILLISECOND);
         if (terms.number("heartbeat_in_ms") > 0) {
-            knowsLevel = terms.number("cluster_level") > 0;
             interval = Math.min(interval, terms.number("heartbeat_in_ms") * Clock.MILLISECOND);
             renewAt = renewedAt + (vitals == null ? interval : vitals.interval(interval, ttl));
         }
@@ -178,7 +175,7 @@ final class Tenure {
         return switch (kind) {
             case ONCE -> Map.of("id", lease);
             case LOCK_SET -> identity(Map.of("name", lock));
-            default -> identity(vitals == null ? Map.of() : vitals.heartbeat(ttl, knowsLevel));
+            default -> identity(vitals == null ? Map.of() : vitals.heartbeat(ttl));
         };
     }
 

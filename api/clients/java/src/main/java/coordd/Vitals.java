@@ -62,7 +62,7 @@ final class Vitals {
     }
 
     /** Returns the values for a heartbeat, or throws if the heartbeat must not be sent. */
-    synchronized Map<String, Object> heartbeat(long ttl, boolean acceptsStalled) {
+    synchronized Map<String, Object> heartbeat(long ttl) {
         long blocked = Clock.now() - calledAt;
         if (call != null && blocked >= ttl / STALL_SHARE) {
             if (stalledCall != call) { // The logger may be what blocks the program.
@@ -70,9 +70,7 @@ final class Vitals {
             }
             stalledCall = call;
             values.put("health", "fail");
-            if (acceptsStalled) {
-                values.put("stalled", true);
-            }
+            values.put("stalled", true);
             if (blocked > Objects.requireNonNullElse(options.maxStall, STALL_TTLS * ttl)) {
                 throw new CoorddException("the load or health function of " + name + " is stalled for longer than maxStall");
             }

@@ -165,7 +165,7 @@ final class Worker {
 
     /** A report that the node rejects affects only its own task. */
     private void reportAgain(Report report, CoorddException failure) {
-        boolean invalid = failure.hasStatus(400, 413, 422) || failure.hasCode("cluster_level");
+        boolean invalid = failure.hasStatus(400, 413, 422);
         if (!invalid) {
             stopIfRejected(failure);
         }

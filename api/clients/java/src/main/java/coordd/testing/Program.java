@@ -22,7 +22,7 @@ import java.util.stream.Stream;
 final class Program {
     private static final int USAGE_ERROR = 2;
 
-    /** Why the program has rejected the command {@code sandbox}, or null if it runs a sandbox. */
+    /** Why {@code coordd sandbox} has rejected the flags, or null if it runs a sandbox. */
     final String rejection;
 
     private final CompletableFuture<String> url = new CompletableFuture<>();
@@ -52,13 +52,13 @@ final class Program {
         }
     }
 
-    /** Runs a sandbox, or an ordinary node if the program rejects that command or one of the flags. */
+    /** Runs a sandbox, or an ordinary node if a sandbox does not accept the flags. */
     static Program start(String... flags) throws IOException, InterruptedException {
         Program sandbox = new Program(null, flags);
         try {
             return sandbox.awaitReady();
         } catch (IOException e) {
-            if (sandbox.process.exitValue() != USAGE_ERROR) {
+            if (flags.length == 0 || sandbox.process.exitValue() != USAGE_ERROR) {
                 throw e;
             }
             return new Program(e.getMessage(), flags).awaitReady();

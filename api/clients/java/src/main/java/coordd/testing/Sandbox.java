@@ -94,10 +94,10 @@ final class Sandbox {
         return Instant.parse(resultOf(operation, response).get("time").as(String.class));
     }
 
-    /** Skips the waits of the queues' ready tasks. Returns null during an outage, or if the sandbox is too old. */
+    /** Skips the waits of the queues' ready tasks. Returns null during an outage. */
     DrainState drain(String... queues) {
         Response response = post("drain", "", Json.of(Map.of("queues", List.of(queues))).toString(), ADVANCE_MILLIS);
-        if (response.status == 404 || response.status == 503) {
+        if (response.status == 503) {
             return null;
         }
         Json result = resultOf("drain", response);

@@ -121,8 +121,8 @@ public final class TestNode implements AutoCloseable {
 
     private Instant control(String operation, String query) {
         if (rejection != null) {
-            throw new IllegalStateException(operation + " needs a sandbox, but the program has rejected \"coordd sandbox\"; "
-                    + "use a newer coordd, and no flags for a cluster: " + rejection);
+            throw new IllegalStateException(
+                    operation + " needs a sandbox, but \"coordd sandbox\" has rejected the flags: " + rejection);
         }
         return sandbox.call(operation, query);
     }
