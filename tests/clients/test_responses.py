@@ -59,6 +59,39 @@ def test_keepalives_without_a_usable_response_are_retried(everyone, inner):
         assert len(waits(relay)) == 2, t.name
 
 
+def test_a_node_that_is_too_old_to_name_its_cluster_fails_every_call(everyone):
+    def client_of(t, rule=lambda _: PASS, dropped=("Coord-Cluster", "Coord-Echo")):
+        t.node = t.relay(rule)
+        t.node.dropped_headers = dropped
+        return t.client([t.node.url])
+
+    def fails(t):
+        t.api("POST", "queues/{}/tasks", {"payload": {"do": "complete", "result": 1}})
+        for do, options in [("get", {"key": t.name}), ("put", {"key": t.name, "value": "1"}), ("lock", {"name": t.name}),
+                            ("lead", {"name": t.name}), ("work", {"queue": t.name}), ("watch", {"path": f"/kv/{t.name}"}),
+                            ("member", {"group": t.name, "member": "m"}), ("discover", {"group": t.name})]:
+            command = client_of(t).send(do, **options)
+            assert "0.10.0 or later" in command.error("other")["message"], command
+            assert not command.seen("granted", "task", "batch"), command
+        late = client_of(t).send("member", group=t.name, member="late", join_later=True)
+        assert "0.10.0 or later" in late.error("lost")["message"], late
+
+    def fails_in_a_batch(t):
+        def has_batched():
+            calls = [client.send("call", operation="counter.add", arguments={"name": t.name}) for _ in range(12)]
+            assert all("0.10.0 or later" in call.error("other")["message"] for call in calls), calls
+            return t.node.matching("/v1/batch")
+
+        client = client_of(t, lambda _: 0.2)
+        eventually(has_batched, f"{t.name} sends a batch")
+
+    def is_not_mistaken_for_a_proxy(t):
+        for dropped in "Coord-Cluster", "Coord-Echo":
+            client_of(t, dropped=[dropped]).hold(name=t.name, ttl=LONG).finish().result()
+
+    everyone(fails, fails_in_a_batch, is_not_mistaken_for_a_proxy)
+
+
 def test_a_worker_stops_if_it_cannot_learn_when_a_timeout_ends(everyone):
     @everyone
     def _(t):

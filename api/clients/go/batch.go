@@ -177,7 +177,7 @@ func (c *Client) sendBatch(l *lane, calls []*batchedCall, groups []callGroup) (s
 	for _, call := range calls {
 		call.node, call.sent = f.node, f.sent
 	}
-	if whole.err == nil && whole.status == 200 && whole.header["Coord-Node"] != nil {
+	if whole.err == nil && whole.status == 200 && whole.header["Coord-Node"] != nil && !whole.tooOld {
 		if whole.err = l.distribute(whole, groups); whole.err == nil {
 			c.router.update(func(c *choice) { f.recordResponse(c, calls[0].result.status, whole.header) })
 			// A node without a leader fails each call separately.

@@ -30,6 +30,7 @@ type outcome struct {
 	forgotten bool // A firewall may have forgotten the connection, so the retry needs a new one.
 	closes    bool // The server has closed the connection after this response.
 	echoed    bool // The response has repeated Coord-Echo.
+	tooOld    bool // The library does not support the node, and has not read the body.
 	sent      bool // The node may have received the request.
 }
 

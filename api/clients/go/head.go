@@ -11,7 +11,7 @@ const plainBodyLimit = 1 << 20 // The memory for a body of up to this size is al
 // usedHeaders are the only response headers that an outcome has.
 var usedHeaders = [...]string{
 	"Coord-Node", "Coord-Cluster", "Coord-Reconnect-Ms", "Coord-Renewal-Batch", "Coord-Sandbox", "Coord-Warning",
-	"Coord-Keepalive-Ms", "Retry-After",
+	"Coord-Keepalive-Ms", "Coord-Term", "Retry-After",
 }
 
 // A head is what the library needs from the head of a response.
@@ -21,6 +21,12 @@ type head struct {
 	header http.Header // It may be shared, so it must not be modified.
 	echo   []byte      // It is valid only until the next read.
 	closes bool
+}
+
+// tooOld reports whether the node names its term but not its cluster, so that it would accept the tokens of a different cluster.
+// A supported node does that only until it has joined a cluster, and it repeats the echo.
+func (h head) tooOld() bool {
+	return len(h.echo) == 0 && h.status < 500 && h.header["Coord-Term"] != nil && h.header["Coord-Cluster"] == nil
 }
 
 // headOf takes a response that net/http has parsed.

@@ -116,6 +116,8 @@ func (r *responseReader) read(t *transfer) outcome {
 	}
 	o := r.accept(t, h)
 	switch {
+	case h.tooOld():
+		o.tooOld, o.closes = true, true
 	case body == nil:
 		o.body = make([]byte, h.length)
 		_, o.err = io.ReadFull(r.buffered, o.body)

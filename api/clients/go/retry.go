@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -26,6 +27,9 @@ func (c *Client) replayLimit() time.Duration {
 
 // These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 var objectStates = []string{"queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"}
+
+var errTooOld = errors.New(
+	"coordd: the node is too old for this library, but may have executed the request; upgrade it to 0.10.0 or later")
 
 type reply struct {
 	outcome
@@ -76,6 +80,9 @@ func interpret(r *request, o outcome) (*setback, error) {
 	}
 	if o.err != nil {
 		return &setback{cause: o.err.Error(), doubtful: o.sent && !o.tlsRejected(), rerouted: o.abandoned}, nil
+	}
+	if o.tooOld {
+		return nil, errTooOld
 	}
 	if fromNode && (o.status < 300 || o.status == 304) {
 		if r.returnsText || len(o.body) == 0 || o.validated || decode.Valid(o.body) {

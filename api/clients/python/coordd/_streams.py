@@ -369,7 +369,7 @@ class Streams:
             try:
                 connection = await self._open_stream(step)
                 warnings.report(request.operation, response)
-                while True:
+                while not response.too_old:
                     if response.status == 200 and response.from_node:
                         route.node.last_response = now()
                         if request.pin:
@@ -390,7 +390,7 @@ class Streams:
                         break
                     async with asyncio.timeout((position.silence_limit or SILENCE_LIMIT) + self._router.crowd.slack):
                         response.feed(await connection.read())
-                if response.status != 200 or not response.from_node:
+                if response.status != 200 or not response.from_node or response.too_old:
                     setback = interpret(response) or setback
             except Refused as error:
                 if error.code not in ("revision_gone", OTHER_CLUSTER):

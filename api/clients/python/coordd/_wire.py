@@ -343,6 +343,13 @@ class Response:
         return "\r\ncoord-node:" in self._head
 
     @property
+    def too_old(self) -> bool:
+        """Whether the node names its term but not its cluster, so that it would accept the tokens of a different cluster.
+
+        A supported node does that only until it has joined a cluster, and it repeats the echo."""
+        return not self.echoed and self.status < 500 and "\r\ncoord-term:" in self._head and not self.cluster
+
+    @property
     def offers_joint_renewals(self) -> bool:
         return "\r\ncoord-renewal-batch:" in self._head
 

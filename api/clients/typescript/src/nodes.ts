@@ -5,7 +5,7 @@ import type { Config, Endpoint } from "./config.js";
 import type { Connections } from "./connection.js";
 import { CLAIM_WAIT, Crowd, KEYED_PAUSE_MAX } from "./crowd.js";
 import { encodeGroup, EnqueueGroups, type Part } from "./enqueue_groups.js";
-import { Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
+import { CoorddError, Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
 import { PROBE_INTERVAL, RESPONSE_LIMIT, type Failure } from "./exchange.js";
 import { Gate } from "./gate.js";
 import { ATTEMPT_INTERVALS, hedge } from "./hedge.js";
@@ -67,11 +67,14 @@ function problemOf(status: number, body: string): Problem {
   }
 }
 
-/** Returns the result or a setback, or throws Held or Refused. */
+/** Returns the result or a setback, or throws the error that ends the request. */
 export function interpret(
   request: Pick<Request, "operation" | "returnsText" | "parse" | "pin">, outcome: Response | Failure, warnings: Warnings,
 ): { value: unknown } | Setback {
   if ("cause" in outcome) return { ...outcome, ...verdictOnFailure(outcome.sent && !outcome.tlsRejected) };
+  if (outcome.tooOld) {
+    throw new CoorddError("the node is too old for this library, but may have executed the request; upgrade it to 0.10.0 or later");
+  }
   const { status, retryAfter: pause } = outcome;
   const body = outcome.take().toString();
   if (request.operation === JOINT_RENEWAL && (outcome.fromNode ? status < 500 : isProxyRejection(outcome))) {

@@ -17,6 +17,11 @@ export class Response {
   reconnectWindow = 0;
   offersJointRenewals = false;
   echo = "";
+  /**
+   * The node names its term but not its cluster, so it would accept the tokens of a different cluster.
+   * A supported node does that only until it has joined a cluster, and it repeats the echo.
+   */
+  tooOld = false;
   warning = "";
   /** If it is not 0, the body consists of keepalives and the real response. */
   keepaliveInterval = 0;
@@ -79,6 +84,7 @@ export class Response {
     this.reconnectWindow = Number(/\ncoord-reconnect-ms:[ \t]*(\d+)[ \t]*\r/.exec(head)?.[1] ?? 0);
     this.offersJointRenewals = head.includes("\ncoord-renewal-batch:");
     this.echo = /\ncoord-echo:(.*)/.exec(head)?.[1]?.trim() ?? "";
+    this.tooOld = !this.echo && this.status < 500 && !this.cluster && head.includes("\ncoord-term:");
     this.warning = /\ncoord-warning:(.*)/i.exec(original)?.[1]?.trim() ?? "";
     const interval = /\ncoord-keepalive-ms:[ \t]*(\d*)/.exec(head)?.[1];
     this.keepaliveInterval = interval === undefined ? 0 : Number(interval) || KEEPALIVE_INTERVAL;

@@ -125,7 +125,7 @@ export async function* stream<L>(
   const decoder = new StringDecoder();
   let begun = false;
   try {
-    for (let pending = ""; !response.complete; ) {
+    for (let pending = ""; !response.complete && !response.tooOld; ) {
       const { slack, window } = router.crowd;
       const limit = begun ? (position.silenceLimit ?? SILENCE_LIMIT) + slack : RESPONSE_LIMIT + window;
       const chunk = await chunks.next().finally(deadline(limit, () => socket.destroy(new Error("timed out"))));
@@ -139,7 +139,7 @@ export async function* stream<L>(
         if (response.fromNode) warnings.notice(request.operation, response.warning);
         if (router.misdirected(node, message, addressed, response)) return FOREIGN;
       }
-      if (response.status !== 200 || !response.fromNode) continue;
+      if (response.status !== 200 || !response.fromNode || response.tooOld) continue;
       node.lastResponse = now();
       router.tick();
       if (router.choice.foreign(node)) return FOREIGN;
@@ -159,6 +159,7 @@ export async function* stream<L>(
     return "cause" in result ? result : { cause: "the stream ended" };
   } catch (error) {
     if (!begun && !signal.aborted) router.report(attempt, { cause: messageOf(error) });
+    if (response.tooOld) throw error;
     if (!(error instanceof Refused)) return { cause: messageOf(error) };
     if (error.code !== "revision_gone" && !isOtherCluster(error)) throw error;
     position.historyGone();

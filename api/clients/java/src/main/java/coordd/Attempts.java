@@ -181,7 +181,7 @@ final class Attempts {
         if (!outcome.refused()) {
             return new Reply(outcome.body(), sent);
         }
-        RefusedException refusal = outcome.refusal();
+        CoorddException refusal = outcome.error();
         // These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
         boolean inconclusive = refusal.hasStatus(401, 403, 413, 507) && mayHaveWritten();
         throw inconclusive ? unknown("its retry failed: " + refusal.getMessage()) : refusal;

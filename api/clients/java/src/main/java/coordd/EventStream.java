@@ -57,7 +57,8 @@ final class EventStream {
             Connection connection = connect(ended, exchange.node);
             Response response = connection.send(exchange, request.encode(exchange, 0, false, transport.countWait(ended)));
             exchange.response = response;
-            return response.status == 200 && response.fromNode ? null : Outcome.read(response, request.route);
+            boolean begun = response.status == 200 && response.fromNode && !response.isTooOld();
+            return begun ? null : Outcome.read(response, request.route);
         } catch (IOException e) {
             return ended.fired() ? Outcome.failed("timed out", false) : Outcome.failed(e, false);
         } finally {

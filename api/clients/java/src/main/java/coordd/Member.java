@@ -161,8 +161,8 @@ public final class Member extends Grant {
     }
 
     private static boolean isFinal(RuntimeException failure, Tenure previous) {
-        return failure instanceof IllegalArgumentException || failure instanceof RefusedException refusal
-                && (previous.token == 0 || refusal.hasCode("member_fenced", "member_alive"));
+        return !(failure instanceof CoorddException error)
+                || previous.token == 0 && !error.isUnreachable() || error.hasCode("member_fenced", "member_alive");
     }
 
     /** If the node still has the previous membership, it continues with the same token. */

@@ -17,6 +17,8 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
     /** The statuses of a proxy that does not forward a path, or a request of this size. */
     static final Set<Integer> NOT_FORWARDED = Set.of(403, 404, 405, 413);
     static final Outcome NOT_JSON = failed("the response is not valid JSON", true);
+    /** It ends the request as a rejection does, although the node may have executed the request. */
+    private static final Outcome TOO_OLD = new Outcome(426, Json.NULL, null, false, 0);
 
     /** These errors are retryable, but they describe the object and not the node, so the caller decides what to do. */
     private static final Set<String> OBJECT_STATES =
@@ -37,6 +39,10 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
     }
 
     static Outcome read(Response response, Route route) throws IOException {
+        if (response.isTooOld()) {
+            response.reusable = false;
+            return TOO_OLD;
+        }
         int status = response.status;
         if (!response.fromNode && status == 413) { // The proxy may reset the connection before its body has arrived.
             response.reusable = false;
@@ -104,6 +110,12 @@ record Outcome(int status, Json body, String setback, boolean doubtful, long pau
 
     boolean refusedWith(String code) {
         return refused() && body.text("code").equals(code);
+    }
+
+    /** Returns the error that ends a request whose outcome is {@link #refused}. */
+    CoorddException error() {
+        return this != TOO_OLD ? refusal() : new CoorddException(
+                "the node is too old for this library, but may have executed the request; upgrade it to 0.10.0 or later");
     }
 
     RefusedException refusal() {

@@ -31,6 +31,7 @@ final class Response {
     long keepaliveInterval;
 
     private final InputStream input;
+    private boolean hasTerm;
     private boolean chunked;
     private boolean afterChunk;
     /** The rest of the body or of the current chunk. It is negative if the body ends with the connection. */
@@ -55,6 +56,14 @@ final class Response {
         reusable &= left >= 0;
     }
 
+    /**
+     * Returns whether the node names its term but not its cluster, so that it would accept the tokens of a different cluster.
+     * A supported node does that only until it has joined a cluster, and it repeats the echo.
+     */
+    boolean isTooOld() {
+        return echo == null && status < 500 && hasTerm && cluster.isEmpty();
+    }
+
     boolean isProxyRejection() {
         return !fromNode && status >= 400 && status < 500;
     }
@@ -71,6 +80,7 @@ final class Response {
                 fromNode = true;
                 nodeName = value;
             }
+            case "coord-term:" -> hasTerm = true;
             case "coord-sandbox:" -> fromSandbox = true;
             case "coord-cluster:" -> cluster = value;
             case "retry-after:" -> retryAfter = value.matches("\\d{1,9}") ? number(value, 10) * Clock.SECOND : 0;

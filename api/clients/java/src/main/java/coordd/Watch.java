@@ -69,7 +69,7 @@ final class Watch {
             if (outcome.refusedWith("revision_gone") && hasPosition() || outcome.refusedWith(Pin.OTHER_CLUSTER)) {
                 startOver();
             } else if (outcome.refused()) {
-                throw outcome.refusal();
+                throw outcome.error();
             } else if (!stop.cancelled()) {
                 if (++failures == 3 * transport.nodes().size()) {
                     String cause = exchange.node.label() + ": " + outcome.setback();
