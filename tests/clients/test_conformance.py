@@ -503,6 +503,7 @@ def test_tls_tokens_and_variables(everyone, tmp_path):
     node = Node(tmp_path / "node", "--listen", f"http://127.0.0.1:{plain},127.0.0.1:{secure},unix:{tmp_path}/socket",
                 "--tls-cert", str(server[0]), "--tls-key", str(server[1]), "--tls-client-ca", str(authority.ca),
                 *admin_token_flags(tmp_path, admin))
+    certificate = {"COORDD_CERT": str(cert), "COORDD_KEY": str(key)}
 
     def identity(client):
         return str(client.do("call", **me))
@@ -543,20 +544,38 @@ def test_tls_tokens_and_variables(everyone, tmp_path):
     def variables(t):
         (directory := tmp_path / t.name).mkdir()
         (directory / "token").write_text(tokens[1])
-        for expected, more in [("alice", {"COORDD_CERT": str(cert), "COORDD_KEY": str(key)}),
-                               ("first", {"COORDD_TOKEN": tokens[0]}),
-                               ("first", {"COORDD_ACCESS_TOKEN": tokens[0], "COORDD_TOKEN": tokens[1]}),
+        for expected, more in [("alice", certificate),
+                               ("first", {"COORDD_ACCESS_TOKEN": tokens[0]}),
                                ("second", {"COORDD_TOKEN_FILE": str(directory / "token"), "COORDD_ACCESS_TOKEN": tokens[0]})]:
             with Driver(t.driver.name, t.driver.command, directory, COORDD_ENDPOINTS=f"{t.closed_port()}, {url}",
                         COORDD_CA=str(authority.ca), **more) as driver:
                 assert expected in identity(driver.client())
                 assert "first" in identity(driver.client(token=tokens[0]))
 
+    def the_former_variable(t):
+        def driver_with(**more):
+            return Driver(t.driver.name, t.driver.command, directory, COORDD_ENDPOINTS=url, COORDD_CA=str(authority.ca),
+                          COORDD_TOKEN=tokens[1], **more)
+
+        (directory := tmp_path / t.name).mkdir()
+        (file := directory / "token").write_text(tokens[0])
+        with driver_with() as driver:
+            # Without TLS, a client certificate is not a credential.
+            for rejected in driver.client(), driver.client([url, f"http://127.0.0.1:{plain}"], cert=cert, key=key):
+                message = rejected.created.error("invalid")["message"]
+                assert "COORDD_ACCESS_TOKEN" in message and tokens[1] not in message, message
+            assert "alice" in identity(driver.client(cert=cert, key=key))
+            assert "first" in identity(driver.client(token=tokens[0])) and "first" in identity(driver.client(token_file=file))
+        for expected, more in [("alice", certificate), ("first", {"COORDD_ACCESS_TOKEN": tokens[0]}),
+                               ("first", {"COORDD_TOKEN_FILE": str(file)})]:
+            with driver_with(**more) as driver:
+                assert expected in identity(driver.client())
+
     with node:
         node.port = plain
         node.request("PUT", "/v1/auth/policies/all", {"rules": [{"path": "*", "may": ["read", "use"]}]}, as_admin)
         tokens = [create_token("first"), create_token("second")]
-        everyone(arguments, rotation, renewed_certificate, variables)
+        everyone(arguments, rotation, renewed_certificate, variables, the_former_variable)
 
 
 def test_an_unhealthy_member_joins_as_unhealthy(everyone):

@@ -7,6 +7,8 @@ package coordd
 import (
 	"context"
 	"log/slog"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -52,6 +54,7 @@ type Client struct {
 
 // New checks the configuration and returns a client. It does not connect to a node yet.
 func New(config Config) (*Client, error) {
+	explicitToken := config.Token != ""
 	config = config.withDefaults()
 	if config.Timeout < 0 {
 		return nil, invalid("Timeout must not be negative")
@@ -79,6 +82,10 @@ func New(config Config) (*Client, error) {
 	}
 	if len(c.hosts) == 0 {
 		return nil, invalid("the list of endpoints is empty")
+	}
+	presentsCertificate := config.Cert != "" && !slices.ContainsFunc(c.hosts, func(h *host) bool { return h.base.Scheme != "https" })
+	if !explicitToken && c.credentials.token() == "" && !presentsCertificate && os.Getenv("COORDD_TOKEN") != "" {
+		return nil, invalid("COORDD_TOKEN does not supply the access token; rename it to COORDD_ACCESS_TOKEN")
 	}
 	if config.Spread {
 		shuffle(c.hosts)

@@ -15,7 +15,7 @@ import (
 type Config struct {
 	// URLs lists all nodes as http://HOST:PORT, https://HOST:PORT or unix:/PATH (COORDD_ENDPOINTS).
 	URLs []string
-	// Token is the access token (COORDD_ACCESS_TOKEN, or COORDD_TOKEN).
+	// Token is the access token (COORDD_ACCESS_TOKEN).
 	Token string
 	// TokenFile holds the access token and is read for each request (COORDD_TOKEN_FILE).
 	TokenFile string
@@ -49,7 +49,7 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Token == "" {
 		c.TokenFile = either(c.TokenFile, os.Getenv("COORDD_TOKEN_FILE"))
-		c.Token = either(os.Getenv("COORDD_ACCESS_TOKEN"), os.Getenv("COORDD_TOKEN"))
+		c.Token = os.Getenv("COORDD_ACCESS_TOKEN")
 	}
 	c.CA = either(c.CA, os.Getenv("COORDD_CA"))
 	c.Cert = either(c.Cert, os.Getenv("COORDD_CERT"))

@@ -53,6 +53,7 @@ func TestAScheduleHasTheAttemptLimitOfItsTask(t *testing.T) {
 
 func TestDrainFollowsTasksAcrossQueuesAndSkipsDelayedOnes(t *testing.T) {
 	t.Setenv("COORDD_TOKEN_FILE", "/missing")
+	t.Setenv("COORDD_TOKEN", "ignored")
 	t.Setenv("COORDD_MAX_LEVEL", "invalid")
 	node := coorddtest.Start(t)
 	tasks := []coordd.NamedTask[int, string]{{Name: "ping", Queue: "a"}, {Name: "pong", Queue: "b"}}

@@ -83,13 +83,15 @@ class Config:
         if not self.timeout:
             raise ValueError("timeout must be greater than 0")
         self._token_file = None if token is not None and token_file is None else _setting(token_file, "COORDD_TOKEN_FILE")
-        if token is None:
-            token = os.environ.get("COORDD_ACCESS_TOKEN") or os.environ.get("COORDD_TOKEN") or ""
-        self._token = self._read_token(self._token_file) if self._token_file else _clean_token(token, "the access token")
+        text = os.environ.get("COORDD_ACCESS_TOKEN", "") if token is None else token
+        self._token = self._read_token(self._token_file) if self._token_file else _clean_token(text, "the access token")
         self._tls_files = _setting(ca, "COORDD_CA"), _setting(cert, "COORDD_CERT"), _setting(key, "COORDD_KEY")
         self._tls: tuple[list[object], ssl.SSLContext] | None = None
         if self._tls_files[2] and not self._tls_files[1]:
             raise ValueError("key needs cert, the client certificate that belongs to it")
+        presents_certificate = self._tls_files[1] and all(endpoint.tls for endpoint in self.endpoints)
+        if token is None and not self._token and not presents_certificate and os.environ.get("COORDD_TOKEN"):
+            raise ValueError("COORDD_TOKEN does not supply the access token; rename it to COORDD_ACCESS_TOKEN")
         if any(endpoint.tls for endpoint in self.endpoints):
             self.tls_context()
 

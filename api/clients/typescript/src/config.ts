@@ -126,12 +126,16 @@ export class Config {
     }
     this.#onWarning = options.onWarning;
     this.#tokenFile = options.tokenFile ?? (options.token === undefined ? variable("COORDD_TOKEN_FILE") : undefined);
-    const token = options.token ?? variable("COORDD_ACCESS_TOKEN") ?? variable("COORDD_TOKEN") ?? "";
+    const token = options.token ?? variable("COORDD_ACCESS_TOKEN") ?? "";
     this.#token = this.#tokenFile ? readToken(this.#tokenFile) : cleanToken(token, "the access token");
     const { ca = variable("COORDD_CA"), cert = variable("COORDD_CERT"), key = variable("COORDD_KEY") } = options;
     if (key && !cert) throw new TypeError("key needs cert, the client certificate that belongs to it");
     if ([ca, cert, key].some((path) => path !== undefined && (typeof path !== "string" || path.includes("-----BEGIN")))) {
       throw new TypeError("ca, cert and key must be the paths of PEM files, and not their contents");
+    }
+    const presentsCertificate = cert && this.endpoints.every((endpoint) => endpoint.tls);
+    if (typeof options.token !== "string" && !this.#token && !presentsCertificate && variable("COORDD_TOKEN")) {
+      throw new TypeError("COORDD_TOKEN does not supply the access token; rename it to COORDD_ACCESS_TOKEN");
     }
     this.#tlsFiles = [ca, cert, key];
     if (this.endpoints.some((endpoint) => endpoint.tls)) this.tlsContext();

@@ -12,7 +12,8 @@ import javax.net.ssl.SSLContext;
 public final class ClientBuilder {
     private final List<Middleware> middleware = new ArrayList<>();
     private String endpoints = variable("COORDD_ENDPOINTS").orElse("http://127.0.0.1:7400");
-    private String token = variable("COORDD_ACCESS_TOKEN").or(() -> variable("COORDD_TOKEN")).orElse("");
+    private String token = variable("COORDD_ACCESS_TOKEN").orElse("");
+    private boolean explicitToken;
     private Path tokenFile = file("COORDD_TOKEN_FILE");
     private Path ca = file("COORDD_CA");
     private Path cert = file("COORDD_CERT");
@@ -43,9 +44,10 @@ public final class ClientBuilder {
         return this;
     }
 
-    /** Sets the access token (COORDD_ACCESS_TOKEN, or COORDD_TOKEN). An empty token is not sent. */
+    /** Sets the access token (COORDD_ACCESS_TOKEN). An empty token is not sent. */
     public ClientBuilder token(String value) {
         token = Objects.requireNonNull(value);
+        explicitToken = true;
         tokenFile = null;
         return this;
     }
@@ -95,6 +97,13 @@ public final class ClientBuilder {
             case "0", "false" -> false;
             default -> throw new IllegalArgumentException("COORDD_SPREAD must be 1, true, 0 or false");
         };
-        return new Client(new Transport(List.of(endpoints.split(",")), credentials, timeout, spreads), List.copyOf(middleware));
+        Transport transport = new Transport(List.of(endpoints.split(",")), credentials, timeout, spreads);
+        // An SSLContext replaces the files, and does not reveal whether it has a client certificate.
+        boolean presentsCertificate = cert != null && sslContext == null
+                && transport.hosts.stream().allMatch(host -> host.secure);
+        if (!explicitToken && credentials.token().isEmpty() && !presentsCertificate && variable("COORDD_TOKEN").isPresent()) {
+            throw new IllegalArgumentException("COORDD_TOKEN does not supply the access token; rename it to COORDD_ACCESS_TOKEN");
+        }
+        return new Client(transport, List.copyOf(middleware));
     }
 }
