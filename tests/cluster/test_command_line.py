@@ -10,7 +10,7 @@ from tests.cluster.conftest import PACE, Load, hold, holds, refused, works
 from tests.support.cluster import Cluster, free_ports
 from tests.support.cluster_state import agreed
 from tests.support.node import binary, until
-from tests.support.releases import RELEASED, needs_released, run
+from tests.support.releases import LAST_RELEASE, needs_released, run
 
 
 def founders(cluster, names=None):
@@ -406,20 +406,20 @@ def test_another_cluster_is_not_entered(usual, tmp_path):
 
 @needs_released
 def test_a_cluster_that_had_moved_is_upgraded(tmp_path):
-    """The released version did not look at the list once there were data: the old one may still stand there."""
+    """The settings still list the members' former addresses."""
     cluster = Cluster(tmp_path, 3, *PACE)
     for name in cluster.founders:
         cluster[name].flags = ["--name", name, "--listen", f"127.0.0.1:{cluster.ports[name]}",
                                "--peer-listen", cluster.address(name),
                                "--cluster-secret-file", str(cluster.secret), *PACE, "--initial-cluster", founders(cluster)]
     try:
-        run(RELEASED, cluster.start)
+        run(LAST_RELEASE, cluster.start)
         for name in cluster.founders:
             cluster.stop(name)
             cluster.peer_ports[name] = free_ports(1)[0]
             flags = cluster[name].flags
             flags[flags.index("--peer-listen") + 1] = cluster.address(name)
-            run(RELEASED, lambda name=name: cluster.restart(name))
+            run(LAST_RELEASE, lambda name=name: cluster.restart(name))
             all_vote(cluster)
         for _ in range(2):  # The first start upgrades the data.
             cluster.kill9(*cluster.founders)

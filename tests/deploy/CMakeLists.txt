@@ -13,10 +13,8 @@ add_pytest(deploy.java_library full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_java_
 add_pytest(deploy.go_module full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_go_module.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.helm campaign timing ${CMAKE_CURRENT_SOURCE_DIR}/test_helm.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 
-list(TRANSFORM released_versions REPLACE "(.+)" "${released_builds}/\\1/build/coordd" OUTPUT_VARIABLE released)
-list(JOIN released ":" released)
 add_pytest(deploy.upgrade full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_upgrade.py
-  FIXTURE released ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_RELEASED=${released}")
+  FIXTURE released ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_RELEASED=${released_programs}")
 add_pytest(deploy.kubelet campaign timing ${CMAKE_CURRENT_SOURCE_DIR}/kubelet/test_procedures.py
-  FIXTURE released ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_RELEASED=${released}")
+  FIXTURE released ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_RELEASED=${released_programs}")
 set_tests_properties(deploy.kubelet PROPERTIES TIMEOUT 3600)

@@ -10,7 +10,7 @@ import pytest
 
 from tests.deploy.conftest import TREES, code_blocks, https, run, secured_settings
 from tests.support.node import BROKEN, Client, until
-from tests.support.releases import RELEASED, needs_released
+from tests.support.releases import FIRST_RELEASE, needs_released
 
 SECRET = "/etc/coordd/cluster-secret"
 
@@ -149,7 +149,7 @@ def test_the_service(machines):
 @needs_released
 def test_the_released_program_makes_way(machines):
     """Its binary and unit were copied by hand. The package says that they hide its own; without them its service has the data."""
-    machine, released = machines("one"), Path(RELEASED)
+    machine, released = machines("one"), Path(FIRST_RELEASE)
     program, unit = "/usr/local/bin/coordd", "/etc/systemd/system/coordd.service"
     shutil.copy(released, f"{machine.root}{program}")
     shutil.copy(released.parents[1] / "deploy" / "coordd.service", f"{machine.root}{unit}")

@@ -7,7 +7,7 @@ from datetime import datetime
 
 import pytest
 
-from tests.support.clocks import DAY, SHIM, lead, level_3, needs_clock_shim, off_s, state, with_clocks, with_one_ahead
+from tests.support.clocks import DAY, SHIM, lead, needs_clock_shim, off_s, state, with_clocks, with_one_ahead
 from tests.support.cluster import Cluster
 from tests.support.node import Node, until
 
@@ -53,7 +53,6 @@ def test_one_wrong_clock_moves_nobody(tmp_path):
     """It is two days ahead and leads for a moment: what is for tomorrow stays where it is."""
     cluster, _ = with_one_ahead(tmp_path, 2 * DAY)
     with cluster:
-        level_3(cluster)
         until(lambda: "node=n3 ahead_ms" in cluster["n3"].log_text(), "it knows")
         made = cluster["n1"].request("POST", "/v1/queues/q/tasks", {"payload": 1, "delay": "24h"})[2]["id"]
         tomorrow = int((time.time() + DAY) * 1000)
@@ -67,7 +66,6 @@ def test_one_wrong_clock_moves_nobody(tmp_path):
 def test_clocks_that_are_set_are_followed_at_once_and_spans_are_not(tmp_path):
     cluster, ahead = with_clocks(tmp_path, ["n1", "n2", "n3"], 0)
     with cluster:
-        level_3(cluster)
         node = cluster["n1"]
         soon = int((time.time() + DAY - 60) * 1000)
         span = node.request("POST", "/v1/queues/q/tasks", {"payload": 1, "delay": "1h"})[2]["id"]

@@ -41,10 +41,6 @@ def with_one_ahead(directory, seconds):
     return with_clocks(directory, ["n3"], seconds)
 
 
-def level_3(cluster):
-    until(lambda: cluster["n1"].request("GET", "/v1/cluster")[2].get("level", 0) >= 3, "the level has risen")
-
-
 def off_s(node):
     """How far a time in an answer, of now, is from this machine's clock."""
     lease = node.request("POST", "/v1/leases?ttl=1m")[2]["lease"]
