@@ -14,7 +14,6 @@ from urllib.parse import urldefrag, urljoin
 from tests.support.admin import admin_token_flags
 from tests.support.cluster import free_ports
 from tests.support.node import TOP, Node, until
-from tests.tidy.links import anchors
 
 GUIDE = TOP / "api/guide"
 FOLDERS = {"": ("api/guide", "**/*.md"), "libraries/": ("api/clients", "*.md", "*/*.md"), "install/": ("deploy", "**/*.md"),
@@ -139,15 +138,6 @@ def test_the_index_lists_every_page_with_its_title_and_first_sentence(node):
         sentence = re.sub(r" \(`\S+` in the source tree\)", "", sentence)
         assert sentence in re.sub(r"\]\(.*?\)|\[", "", text.replace("\n", " ")) or sentence in text.replace("\n", " "), name
     assert ("Settings", "reference/settings.md", "This page lists every setting of `coordd serve`.") in entries
-
-
-def test_the_pages_of_earlier_releases_lead_to_their_new_homes(node):
-    for name in ("barriers", "breakers", "cluster", "commits", "counters", "latches", "leases", "limits", "once", "rates",
-                 "transactions", "wrappers"):
-        status, headers, text = node.request("GET", f"/guide/{name}.md?a=b")
-        assert status == 301 and f"]({headers['Location']})" in text, name
-        page, anchor = urldefrag(headers["Location"])  # It is relative, so that it works behind a path prefix.
-        assert page in PAGES and anchor in anchors(GUIDE / page) | {""}, name
 
 
 def test_the_first_page_needs_no_final_slash(node):

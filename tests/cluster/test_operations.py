@@ -1,11 +1,13 @@
 """The commands of the manual upgrade a released cluster, replace, add and move its nodes, and restore and recover it."""
 
 import re
+import subprocess
+from functools import partial
 from pathlib import Path
 
 from tests.cluster.machines import GUIDE, Machines
 from tests.support.node import TOP, Node, until
-from tests.support.releases import RELEASES, SHIPPED, SHIPPED_LEVEL
+from tests.support.releases import LAST_RELEASE, RELEASES, SHIPPED, SHIPPED_LEVEL, needs_released
 
 START = """head -c 32 /dev/urandom | base64 >cluster-secret
 for i in 1 2 3; do
@@ -43,23 +45,28 @@ def upgrade(machines, old):
     until(lambda: level() == SHIPPED_LEVEL, "the level rises")
 
 
+def start(machines, old):
+    """Starts three nodes of the old program with a key and a lock, and returns the lock's token."""
+    for number in 1, 2, 3:
+        (machines.machine(number) / "root" / "coordd-old.deb").symlink_to(Path(old).resolve())
+        (machines.machine(number) / "root" / "coordd-new.deb").symlink_to(Path(SHIPPED).resolve())
+    machines.run(START)
+    wait_for_three_voters(machines)
+    assert machines.request(1, "PUT", "/v1/kv/kept", "1")[0] == 201
+    return machines.request(2, "POST", "/v1/locks/kept/acquire?ttl=1h")[2]["token"]
+
+
+def check_kept(machines, token, network):
+    wait_for_three_voters(machines, network)
+    for number in 1, 2, 3:
+        assert machines.request(number, "GET", "/v1/kv/kept")[0] == 200
+        assert machines.request(number, "GET", f"/v1/locks/kept/check?token={token}")[0] == 200
+
+
 def test_the_procedures_keep_keys_and_locks(tmp_path):
-    old = RELEASES[-1] if Path(RELEASES[-1]).is_file() else SHIPPED
+    old = LAST_RELEASE if Path(LAST_RELEASE).is_file() else SHIPPED
     with Machines(tmp_path, 4) as machines:
-        for number in 1, 2, 3:
-            (machines.machine(number) / "root" / "coordd-old.deb").symlink_to(Path(old).resolve())
-            (machines.machine(number) / "root" / "coordd-new.deb").symlink_to(Path(SHIPPED).resolve())
-        machines.run(START)
-        wait_for_three_voters(machines)
-        assert machines.request(1, "PUT", "/v1/kv/kept", "1")[0] == 201
-        token = machines.request(2, "POST", "/v1/locks/kept/acquire?ttl=1h")[2]["token"]
-
-        def check(network):
-            wait_for_three_voters(machines, network)
-            for number in 1, 2, 3:
-                assert machines.request(number, "GET", "/v1/kv/kept")[0] == 200
-                assert machines.request(number, "GET", f"/v1/locks/kept/check?token={token}")[0] == 200
-
+        check = partial(check_kept, machines, start(machines, old))
         upgrade(machines, old)
         check("127.1.0")
         for headings in ("Replace, add, remove and move nodes", "Replace a node"), ("Add a node", "Remove a node"):
@@ -76,10 +83,20 @@ def test_the_procedures_keep_keys_and_locks(tmp_path):
             assert machines.request(1, "GET", "/v1/cluster")[2]["cluster_id"] != cluster
 
 
-def test_compose_sets_nothing_that_would_prevent_a_rollback_to_level_8():
-    commit = [line.split()[0] for line in (TOP / "tests/released/versions.txt").read_text().splitlines()
-              if line and not line.startswith("#")][7]
-    known = (TOP / "tests/released" / commit / "life.json").read_text()
+@needs_released
+def test_the_restart_of_all_nodes_keeps_keys_and_locks(tmp_path):
+    old_level = SHIPPED_LEVEL - 2
+    with Machines(tmp_path, 3) as machines:
+        token = start(machines, RELEASES[old_level - 1])
+        machines.run(f"for i in 1 2 3; do ssh root@10.0.0.$i \"echo 'max-level = {old_level}' >>/etc/coordd/coordd.conf\"; done")
+        machines.follow("upgrade.md", "Restart all nodes")
+        check_kept(machines, token, "127.1.0")
+        until(lambda: machines.request(2, "GET", "/v1/cluster")[2]["level"] == SHIPPED_LEVEL, "the level rises")
+
+
+@needs_released
+def test_compose_sets_nothing_that_would_prevent_a_rollback():
+    known = subprocess.check_output([LAST_RELEASE, "serve", "--help"], text=True)
     settings = re.findall(r"^  COORDD_(\w+): [^#]", (TOP / "deploy/docker-compose.yml").read_text(), re.MULTILINE)
     assert settings and not [name for name in settings if f"--{name.lower().replace('_', '-')}" not in known]
 
