@@ -102,7 +102,7 @@ static struct guarded_args *guard_of(struct call *call)
 }
 
 /* A grant under an invented key is never replayed, so the node undoes it if its response is not delivered.
- * The key is replaced by one under which neither /v1 nor an older node finds the grant. */
+ * The key is replaced by one under which /v1 does not find the grant. */
 static void hide_grant(struct call *call)
 {
     struct guarded_args *guard = guard_of(call);
