@@ -24,7 +24,6 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/min_max.h"
-#include "coord/level.h"
 #include "coordd/config/config_node.h"
 #include "tests/sim/world/short_history.h"
 #include "tests/support/small_slices.h"
@@ -196,18 +195,10 @@ static void refused(struct sim_node *sim, const char *error)
     sim_died(sim, DEATH_FATAL);
 }
 
-/* Version 0.1.0 needs the same order everywhere. */
-static bool all_are_new(void)
-{
-    bool all = true;
-    for (size_t n = 1; n <= world.node_count; n++) all &= schemes_level(&nodes[n]) >= LEVEL_NEWEST;
-    return all;
-}
-
 /* As somebody writes it who knows where all are now; those who started before have it as it was then. */
 static void write_command_line(struct sim_node *sim)
 {
-    size_t size = 0, first = all_are_new() ? draw(world.founders) : 0;
+    size_t size = 0, first = draw(world.founders);
     const struct sim_node *other = &nodes[1 + (sim->number + draw(world.node_count - 1)) % world.node_count];
     for (size_t n = 1; n <= world.node_count && !other->present; n++)
         if (n != sim->number) other = &nodes[n];

@@ -50,7 +50,7 @@ struct world {
     bool calm;                /* the liveness phase: no faults any more */
     bool sweeping;            /* its end: clients finish what is left in the task queues */
     uint64_t answers_from_ms; /* what is asked from then on must be answered */
-    uint64_t rise_ms;         /* until then nodes are of an older version */
+    uint64_t rise_ms;         /* Until then, the nodes support only LEVEL_FLOOR. */
     bool aimed;               /* the next fault is to hit a change of the members under way */
     uint64_t removed_ms;      /* when a removal was last asked for */
     bool disk_lost;           /* or went back in time */

@@ -4,7 +4,6 @@
 #include "tests/sim/clients/script.h"
 
 #include "base/check.h"
-#include "coord/level.h"
 #include "tests/sim/world/schemes.h"
 
 #include <stdio.h>
@@ -85,12 +84,11 @@ static int commits_of_handoff(const struct kind *kind, size_t giver_place, size_
 /* In an idle cluster, a heartbeat can happen to save the second commit of a handoff that is not predicted. */
 static void count_commits(bool busy)
 {
-    struct apply at_level = {.level = level_now()};
     for (const struct kind *kind = kinds; kind < kinds + sizeof kinds / sizeof *kinds; kind++)
         for (size_t places = 0; places < (size_t)NODES * NODES; places++) {
             size_t giver = places / NODES, taker = places % NODES;
             bool confirmed = kind->predicted || taker == 0 || taker == giver;
-            int expected = confirmed && rule_holds(&at_level, RULE_OFFERS_CONFIRMED_EARLY) ? 1 : 2;
+            int expected = confirmed ? 1 : 2;
             int commits = commits_of_handoff(kind, giver, taker, busy);
             /* A slow client can send its command too long after the read. */
             for (int retry = 0; retry < 3 && busy && !kind->predicted && commits > expected; retry++)
@@ -325,7 +323,7 @@ void handoffs_run(void)
     open_actor(&waiter);
     open_actor(&other);
     await_cluster();
-    if (level_now() == LEVEL_NEWEST - 1) count_commits(true);
+    count_commits(true);
     world.rise_ms = 0;
     schemes_step(); /* This upgrades the nodes. */
     await_cluster();

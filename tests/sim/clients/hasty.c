@@ -7,7 +7,6 @@
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/judges/kept.h"
 
-#include "coord/level.h"
 #include "coord/lease/lease.h"
 #include "raft/internal.h"
 
@@ -147,7 +146,6 @@ void hasty_step(void)
 {
     static uint64_t term;
     if (!is_hasty() || world.calm || world.now_ms < FROM_MS) return;
-    if (level_of(judge_rows()) < operation_lease_silent->level) return;
     struct sim_node *sim = leader();
     if (world.now_ms > led_ms + ALONE_MS) since_ms = world.now_ms;
     if (sim && sim->busy_until_ms < world.now_ms + ALONE_MS) led_ms = world.now_ms; /* its disk may hang */

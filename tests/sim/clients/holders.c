@@ -4,7 +4,6 @@
 #include "tests/sim/clients/clients.h"
 
 #include "base/check.h"
-#include "coord/level.h"
 #include "coordd/watch/watch.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/judge_max_hold.h"

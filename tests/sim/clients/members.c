@@ -34,7 +34,6 @@ static struct attendant {
     bool to_leave, to_look;        /* next, so that what a late acknowledgement can do comes about */
     uint64_t leader_token;         /* of a leadership that it is to acknowledge the end of; 0: none */
     uint64_t broadcast;            /* that it has not acknowledged; 0: none known */
-    uint64_t level;                /* The cluster_level of its last join. */
     size_t setup_step;             /* The value of set_up if its last group.put succeeds. */
 } attendants[CLIENTS_MAX];
 static size_t set_up; /* groups */
@@ -51,7 +50,7 @@ static struct call *join(struct attendant *attendant, unsigned number, uint64_t 
     *ttl_ms = attendant->own.ttl_ms;
     snprintf(line, sizeof line, "group=%c id=m%u ttl=%llums zone=z%u%s%s", attendant->group, number,
              (unsigned long long)*ttl_ms, number % 2, attendant->rejects ? " on_conflict=reject" : "",
-             attendant->rejects && attendant->level >= 7 && *ttl_ms % 2 ? " resume=true" : "");
+             attendant->rejects && *ttl_ms % 2 ? " resume=true" : "");
     return make_call("group.join", line);
 }
 
@@ -268,7 +267,7 @@ static struct call *change(struct attendant *attendant, unsigned number)
     bool leaves = attendant->to_leave || draw(2);
     attendant->to_leave = false;
     const char *variant = leaves ? " failed=true" : " sticky=true";
-    if (attendant->level < 7 || attendant->own.token % 4) variant = "";
+    if (attendant->own.token % 4) variant = "";
     snprintf(line, sizeof line, "group=%c id=m%u token=%llu%s", attendant->group, number,
              (unsigned long long)attendant->own.token, leaves || draw(2) ? variant : " undo=true");
     if (leaves) {
@@ -380,7 +379,6 @@ void members_told(unsigned number, const struct call *call, uint64_t from_ms, bo
     const char *name = call->request.operation->name;
     bool good = call->response.outcome == OUTCOME_OK || call->response.outcome == OUTCOME_CREATED;
     if (strcmp(name, "group.join") == 0 && good && call->response.shape) {
-        attendant->level = view_number(call->response.shape, call->response.result, "cluster_level");
         if (!attendant->own.token) take_membership(attendant, number, call, from_ms);
         /* else drawn by the generator */
     } else if (strcmp(name, "group.put") == 0 && good) {

@@ -65,11 +65,6 @@ void ask(struct actor *actor, struct sim_node *at, struct call *call)
 
 /* --- the cluster --- */
 
-uint64_t level_now(void)
-{
-    return level_of(judge_rows());
-}
-
 struct sim_node *leader(void)
 {
     for (size_t n = 1; n <= world.node_count; n++)
@@ -84,7 +79,7 @@ struct sim_node *node_at(size_t place)
 
 static bool is_ready(void)
 {
-    bool ready = leader() && level_now() == schemes_level(&nodes[1]);
+    bool ready = leader() && level_of(judge_rows()) == schemes_level(&nodes[1]);
     for (size_t n = 1; n <= world.node_count; n++)
         ready &= nodes[n].node && nodes[n].node->request.session.id;
     return ready;

@@ -21,7 +21,6 @@ void await_success(const struct actor *actor);
 void ask(struct actor *actor, struct sim_node *at, struct call *call);
 void run_for(uint64_t duration_ms);
 
-uint64_t level_now(void);
 struct sim_node *leader(void);
 /* Place 0 is the leader, and the other places are the followers. */
 struct sim_node *node_at(size_t place);

@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 #include "tests/sim/clients/largest.h"
 
@@ -143,10 +142,10 @@ static void claim_line(char *line, unsigned number, uint64_t lease, uint64_t *wa
     }
 }
 
-/* Sometimes names two or three queues, if the cluster's level allows that. */
+/* Sometimes names two or three queues. */
 static bool add_queues(char *line)
 {
-    if (level_of(judge_rows()) < operation_queue_claim_any->level || draw(3)) return false;
+    if (draw(3)) return false;
     option(line, 1, " queues=%s", draw(2) ? "o,p" : "p,o");
     option(line, 2, ",%c", queues[draw(3)]);
     option(line, 3, " order=strict");

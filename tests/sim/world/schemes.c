@@ -13,7 +13,7 @@
  *     HELD      as HANG, to a follower by whose connections something is held, or is just being taken; and
  *               questions for a session come late, when the first of them was answered long ago
  *     NEST      clients that take a lock again and again (nesters.c)
- *     UPGRADE   one of the founders runs an older version for a while
+ *     UPGRADE   one of the founders supports only LEVEL_FLOOR for a while
  *     UNTAKEN   a client leaves just before it is told of a lock, and its node is cut off when it gives that
  *               back, until its session is over; the client's lease lives on
  *
@@ -221,8 +221,7 @@ uint64_t schemes_level(const struct sim_node *sim)
 {
     bool alone = sim->number == 1 + world.seed % world.founders;
     bool old = scheme == UPGRADE ? alone && world.now_ms < next_ms : world.now_ms < world.rise_ms;
-    if (!old) return LEVEL_NEWEST;
-    return world.seed % 3 ? LEVEL_NEWEST - 1 : LEVEL_OLDEST + world.seed / 3 % (LEVEL_NEWEST - 2);
+    return old ? LEVEL_FLOOR : LEVEL_NEWEST;
 }
 
 struct sim_node *schemes_place(void)

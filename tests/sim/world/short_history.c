@@ -2,7 +2,6 @@
 
 #include "coord/event.h"
 #include "coord/history/history.h"
-#include "coord/level.h"
 #include "coord/store/key.h"
 
 enum { INTERVAL_MS = 2000, KEPT_BYTES = 8000 };
@@ -13,7 +12,7 @@ void short_history_step(struct sim_node *sim)
     static uint64_t next_ms;
     struct node *node = sim->node;
     struct slice progress;
-    if (!node->view.ready || world.now_ms < next_ms || level_of(node->rows) < HISTORY_OPS_LEVEL) return;
+    if (!node->view.ready || world.now_ms < next_ms) return;
     next_ms = world.now_ms + INTERVAL_MS;
     if (events_floor(node->rows)) mark(MARK_HISTORY_DROPPED);
     if (rows_get(node->rows, slice_of(&(uint8_t){KEY_COUNT}, 1), &progress) && !progress.size)
