@@ -26,6 +26,7 @@ static void earliest(uint64_t *until_ms, uint64_t at_ms)
 static bool has_immediate_work(struct node *node)
 {
     if (node->run_again || !proposals_idle(node)) return true;
+    if (node_is_below_floor(node)) return false;
     if (!node->request.session.id && !node->request.session.requested_ms && node_open_term(node)) return true;
     return node->leader.term && deferred_work_is_due(node);
 }
@@ -57,6 +58,7 @@ uint64_t wakeup_next_ms(struct node *node)
     if (!node->request.session.id) earliest(&until_ms, now_ms + node->settings.heartbeat_ms);
     if (!node->leader.term) return until_ms;
     earliest(&until_ms, now_ms + node->settings.heartbeat_ms / 2);
+    if (node_is_below_floor(node)) return until_ms; /* The leader's tasks wait for the raise. */
     uint64_t timer_ms = deferred_work_timer_in_ms(node);
     if (timer_ms < 1000) earliest(&until_ms, now_ms + (timer_ms ? timer_ms : 1));
     earliest(&until_ms, expiry_next_ms(node));
