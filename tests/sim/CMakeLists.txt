@@ -30,10 +30,14 @@ set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/request/admission.c 
   COMPILE_OPTIONS "-include;tests/sim/world/admission_window.h;-DADMISSION_WINDOW_US=sim_admission_window_us()")
 set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/disk/committing.c PROPERTIES
   COMPILE_OPTIONS "-include;tests/sim/world/postponement.h;-DPOSTPONES_COMMITS=sim_postpones_commits()")
+set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/context.c ${CMAKE_SOURCE_DIR}/coordd/node/cluster/levels.c PROPERTIES
+  COMPILE_OPTIONS "-include;tests/sim/world/lowered_floor.h")
 target_include_directories(sim PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(sim PRIVATE lib PkgConfig::ZSTD)
 target_link_options(sim PRIVATE -Wl,--wrap=coord_apply,--wrap=coord_query,--wrap=txn_read) # judges/judge_size.c
 target_link_options(sim PRIVATE -Wl,--wrap=rows_derive) # judges/judge_derived.c
+target_link_options(sim PRIVATE -Wl,--wrap=raft_propose) # judges/judge_level.c
+target_link_options(sim PRIVATE -Wl,--wrap=node_propose,--wrap=proposals_add_own,--wrap=presence_sessions) # world/old_release.c
 target_link_options(sim PRIVATE ${assert_loaded_once})
 
 # The tiers run consecutive ranges of seeds. With -c, clients must have succeeded with every operation,

@@ -19,6 +19,7 @@
 #include "tests/sim/judges/judge_calls.h"
 #include "tests/sim/judges/judge_size.h"
 #include "tests/sim/world/damage.h"
+#include "tests/sim/world/old_release.h"
 #include "tests/sim/world/schemes.h"
 
 #include "base/check.h"
@@ -484,6 +485,7 @@ static void live(void)
     world.fault_at_ms = 3000 + draw(3000);
     judge_open();
     clients_open();
+    if (old_release_run() && anew_lived()) return;
     run_until(SAFETY_MS);
     if (!anew_lived()) live_on();
 }

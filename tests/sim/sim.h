@@ -254,6 +254,15 @@ extern const char *const fault_names[FAULT_KINDS];
     X(LASTING_FAULT_SURVIVED)                                                                                \
     X(FULL_CLUSTER_RECOVERED)                                                                                \
     X(LINKS_SATURATED)                                                                                       \
+    X(OLD_TAILS_DIFFER)                                                                                      \
+    X(OLD_TAIL_REPLACED)                                                                                     \
+    X(OLD_ENTRY_COMMITTED_LATE)                                                                              \
+    X(OLD_STATE_SKIPPED_BY_SNAPSHOT)                                                                         \
+    X(OLD_LEASE_RENEWED)                                                                                     \
+    X(OLD_DISK_RECOVERED)                                                                                    \
+    X(OLD_BACKUP_RESTORED)                                                                                   \
+    X(REJECTED_BELOW_FLOOR)                                                                                  \
+    X(FLOOR_REACHED_WITHOUT_MEMBER)                                                                          \
     X(SAVE_HELD)                                                                                             \
     X(FLUSHED_BESIDE)
 
@@ -490,14 +499,13 @@ void judge_small_entry(const struct apply *apply);
 
 void judge_commit_entry(const struct apply *apply, const struct command *command);
 
-/* --- judge_time.c, judge_level.c, judge_unanswered.c: after each turn, and of each entry --- */
+/* --- judge_time.c, judge_unanswered.c: after each turn, and of each entry --- */
 
 void judge_time_turn(const struct sim_node *sim);
 void judge_time_entry(const struct raft_entry *entry, uint64_t time_ms);
 void judge_time_set(const struct raft_entry *entry, const struct command *command); /* it was applied */
 /* By how much the time of day was ahead of that of entries: the nth of all such spans; false: none. */
 bool judge_time_ahead(size_t nth, uint64_t *ahead_ms);
-void judge_level(const struct command *command);
 void judge_elections(const struct sim_node *sim);                   /* after each of its turns */
 void judge_elections_gone(const struct sim_node *sim, uint64_t id); /* it is told that this one is gone */
 void judge_unanswered(const struct sim_node *sim);

@@ -8,6 +8,7 @@
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/judge_max_hold.h"
 #include "tests/sim/judges/ledger.h"
+#include "tests/sim/world/old_release.h"
 #include "tests/sim/world/schemes.h"
 
 #include <stdio.h>
@@ -96,7 +97,7 @@ static void take_line(struct listener *listener, struct slice line)
     CHECK(at && sscanf(at + 8, "%23[a-z_]", type) == 1);
     sim_trace("c%u is told: %s", listener->who, text);
     believers_heard(listener->who, listener->asked, type, token_in(line));
-    if (strcmp(type, "keepalive") == 0) take_keepalive(holder, line);
+    if (strcmp(type, "keepalive") == 0 && holder->expects_keepalive) take_keepalive(holder, line);
     if (strcmp(type, "lost") == 0) mark(MARK_HOLD_LOST);
     if (strcmp(type, "held") != 0) return;
     mark(MARK_HOLD_GRANTED);
@@ -140,7 +141,8 @@ static void question(struct holder *holder)
     if (!call || !listener_open(&holder->listener, call)) return;
     holder->written_ms = world.now_ms;
     holder->elapsed_ms = 0;
-    holder->expects_keepalive = true;
+    /* Such a release sent no keepalives, so the client ignores those of the node that stands in for it. */
+    holder->expects_keepalive = !old_release_lacks(RULE_HOLDS_EXPIRE);
     holder->next_ms = world.now_ms + (draw(5) ? wait_ms + PATIENCE_MS : draw(wait_ms + 100));
 }
 

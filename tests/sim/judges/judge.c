@@ -16,6 +16,7 @@
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/ending_leases.h"
 #include "tests/sim/judges/judge_calls.h"
+#include "tests/sim/judges/judge_level.h"
 #include "tests/sim/judges/judge_presence.h"
 #include "tests/sim/judges/judge_znodes.h"
 #include "tests/sim/judges/ledger.h"
@@ -235,7 +236,7 @@ static void apply_entry(const struct raft_entry *entry, struct seen_entry *seen)
             sim_fail("time fell at entry %llu", (unsigned long long)entry->index);
         judge.time_ms = command.time_ms;
         judge_time_entry(entry, command.time_ms);
-        judge_level(&command);
+        judge_level_entry(entry, &command);
         apply_begin(&apply, judge.rows, &judge.arena, entry->index, entry->term, command.time_ms);
         coord_apply(&apply, &command);
         ending_leases_begin_entry(&apply, &command);
@@ -365,6 +366,7 @@ void judge_node(struct sim_node *sim)
     judge_time_turn(sim);
     judge_elections(sim);
     judge_unanswered(sim);
+    judge_level_turn(sim);
     sim->seen_leader = status.role == RAFT_LEADER;
     if (status.term < sim->seen_term) sim_fail("%s: the term fell", sim->name);
     bool saved =

@@ -15,6 +15,7 @@
 #include "coord/store/key.h"
 #include "coord/primitive/backup.h"
 #include "coord/lease/lease.h"
+#include "coord/level.h"
 #include "coordd/config/config_node.h"
 #include "coordd/process/clock.h"
 #include "coordd/offline/survivor.h"
@@ -228,10 +229,11 @@ static void observe(void)
         see(observer, answer->response.shape, answer->response.result, answer->response.revision);
 }
 
-static void back_up(void)
+static void back_up(bool stale)
 {
     struct call *call = call_new();
     call->request.operation = operation_backup;
+    call->request.stale = stale;
     call->request.args = arena_alloc(&call->arena, 1);
     const struct call *answer = ask(call);
     if (!answer || answer->response.outcome != OUTCOME_OK || !anew.sim->node)
@@ -392,6 +394,8 @@ static bool begin(void)
     while (!live(sim, restores ? restore : recover));
     sim_trace("-- a new cluster of %s, %s", sim->name, restores ? "restored" : "recovered");
     while (!sim->node) live(sim, open_node);
+    if (level_of(sim->node->rows) < LEVEL_FLOOR)
+        mark(restores ? MARK_OLD_BACKUP_RESTORED : MARK_OLD_DISK_RECOVERED);
     look_at_state(sim);
     return true;
 }
@@ -408,6 +412,14 @@ static void remember_all(void)
     observe_last();
 }
 
+/* A survivor of an old release has no quorum to raise its level, but still serves a stale backup. */
+static void rescue_old_data(void)
+{
+    if (level_of(judge_rows()) >= LEVEL_FLOOR || !(anew.sim = find_survivor())) return;
+    back_up(true);
+    if (anew.sim->node) die(anew.sim);
+}
+
 static void live_anew(void)
 {
     remember_all();
@@ -416,13 +428,14 @@ static void live_anew(void)
         nodes[n].full_until_ms = nodes[n].foreign_until_ms = nodes[n].paused_until_ms = 0;
     }
     world.faults = (struct faults){.crash = (unsigned)draw(60)};
+    rescue_old_data();
     for (int i = 0; i < BEGINNINGS && begin(); i++) {
         for (uint64_t left = draw(STEPS); left > 0; left--) {
             uint64_t dice = draw(13);
             if (dice < 4) acquire();
             if (dice >= 4 && dice < 8) act_as_holder();
             if (dice == 8) enqueue();
-            if (dice == 9) back_up();
+            if (dice == 9) back_up(false);
             if (dice > 9) observe();
             world.now_ms += draw(100);
         }

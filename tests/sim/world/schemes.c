@@ -24,6 +24,7 @@
 #include "coord/lease/lease.h"
 #include "coordd/node/request/pending.h"
 #include "tests/sim/judges/ledger.h"
+#include "tests/sim/world/old_release.h"
 
 enum scheme { NONE, SNAPSHOT, LATE, HANG, DEATH, OFFER, REFUSAL, STALE, BRIEF, HELD, NEST, UPGRADE, UNTAKEN };
 enum {
@@ -219,6 +220,7 @@ uint64_t schemes_delay_ms(unsigned to, uint8_t kind)
 
 uint64_t schemes_level(const struct sim_node *sim)
 {
+    if (old_release_level()) return old_release_level();
     bool alone = sim->number == 1 + world.seed % world.founders;
     bool old = scheme == UPGRADE ? alone && world.now_ms < next_ms : world.now_ms < world.rise_ms;
     return old ? LEVEL_FLOOR : LEVEL_NEWEST;

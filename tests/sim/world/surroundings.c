@@ -8,6 +8,7 @@
 #include "coordd/credentials/jwt_signature.h"
 #include "coordd/process/log.h"
 #include "tests/sim/judges/judge_calls.h"
+#include "tests/sim/judges/judge_level.h"
 #include "tests/sim/judges/judge_size.h"
 
 #include <stdarg.h>
@@ -225,6 +226,7 @@ int mailbox_descriptor(const struct mailbox *mailbox)
 void mailbox_deliver(struct call_chain calls)
 {
     judge_calls_delivered(sim_current, calls);
+    judge_level_responses(sim_current, calls);
     if (anew_takes(calls.first)) return;
     const struct node *node = sim_current->node;
     uint64_t work_ms = judge_size_turn_ms() + judge_size_turn_ms() / 16; /* A clock may run fast. */
