@@ -194,6 +194,16 @@ static void only_the_first_long_turn_is_excused(void **state)
     assert_false(keeps_waits(node));
 }
 
+static void a_long_flush_counts_in_its_own_turn(void **state)
+{
+    struct node *node = *state;
+    node->now_ms += PATIENCE_MS;
+    run(node, STEP_MS, false);
+    node->saved_ms = node->now_ms + PATIENCE_MS;
+    readiness_check(node);
+    assert_false(keeps_waits(node));
+}
+
 static void a_node_that_the_leader_does_not_hear_is_lagging(void **state)
 {
     struct node *node = *state;
@@ -308,6 +318,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_empty_node_serves_no_data, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_data_is_only_inspected_and_rescued, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_the_first_long_turn_is_excused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_long_flush_counts_in_its_own_turn, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_unsteady_link_does_not_hide_the_lag, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_isolated_node_keeps_only_stale_reads, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_the_leader_does_not_hear_is_lagging, set_up, tear_down),
