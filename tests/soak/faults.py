@@ -35,7 +35,6 @@ def upgrade(cluster, load):
     assert cluster.wait_view()["level"] < SHIPPED_LEVEL
     for name in reversed(cluster.roles()):
         load.continues()
-        cluster[name].add_zookeeper_port()
         swap(cluster, name, SHIPPED)
         load.log(f"{name} is upgraded")
     load.until(lambda: all(level(cluster, name) == SHIPPED_LEVEL for name in cluster.nodes), "the feature level rises")

@@ -16,7 +16,6 @@ class SmallMember(EtcdMember):
     launcher = ("prlimit", f"--data={1 << 30}")
 
     def add_zookeeper_port(self):
-        """It opens at the next start. Version 0.7 lacks this setting."""
         self.zookeeper_address = f"127.0.0.1:{free_ports(1)[0]}"
         self.flags += ["--zookeeper-listen", self.zookeeper_address]
 

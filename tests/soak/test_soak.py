@@ -21,7 +21,7 @@ from tests.support.celery_workers import Site, secured_url
 from tests.support.dns import Dns
 from tests.support.kubernetes import deploy
 from tests.support.mounts import mounted
-from tests.support.releases import RELEASES, needs_released, run
+from tests.support.releases import LAST_RELEASE, needs_released, run
 
 pytestmark = [pytest.mark.campaign, needs_released]
 DURATION_S = 60 * float(os.environ.get("TEST_SOAK_MINUTES", 60))
@@ -35,7 +35,9 @@ SLOW, FILLED, DAMAGED = "n1", "n2", "n3"
 def cluster(tmp_path):
     with mounted(tmp_path / "disk", "2g") as disk:
         nodes = SecuredCluster(tmp_path / "cluster", proxied=True, **{FILLED: disk / "data"})
-        with run(RELEASES[-1], nodes.launch):
+        for node in nodes.nodes.values():
+            node.add_zookeeper_port()
+        with run(LAST_RELEASE, nodes.launch):
             nodes.wait_ready()
             yield nodes
 
