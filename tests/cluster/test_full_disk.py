@@ -149,17 +149,15 @@ def test_a_failed_commit_has_taken_the_space_of_the_next_log_segment(tmp_path):
 
 
 @campaign
-def test_the_memory_stays_bounded_if_deletes_cannot_free_the_disk(tmp_path):
-    """Another file takes the reserve, and level 5 cannot trim the history. The deletes therefore pile up in memory."""
+def test_deletes_finish_in_bounded_memory_if_another_file_has_taken_the_reserve(tmp_path):
     with mounted(tmp_path / "disk", "96m") as disk:
-        node = Node(tmp_path, "--max-level", "5", data=disk / "data")
+        node = Node(tmp_path, data=disk / "data")
         node.launcher = ["prlimit", f"--data={192 << 20}"]
         with node, lock_is_kept(node):
             fill(node, small_keys())
             (node.data / "ballast").unlink(missing_ok=True)
             add_filler(disk)
-            while (response := node.request("DELETE", "/v1/kv?prefix=k/&limit=10000"))[0] != 507:
-                assert response[0] in (503, 504) or response[2]["more"]
+            delete(node)
             subprocess.run(["mount", "-o", "remount,size=400m", str(disk)], check=True)
             check_recovers(node)
 
