@@ -153,8 +153,9 @@ static bool is_served_below_floor(const struct call_request *request)
 
 static void note_renewal(const struct call *call)
 {
-    if (call->request.operation->kind != OPERATION_RENEWAL || call->response.outcome != OUTCOME_OK) return;
-    uint64_t lease = record_number(call->request.operation->args, call->request.args, "lease");
+    if (strcmp(call->request.operation->name, "lease.renew") != 0 || call->response.outcome != OUTCOME_OK)
+        return;
+    uint64_t lease = record_number(call->request.operation->args, call->request.args, "id");
     if (lease && lease >> LEASE_ENTRY_BITS <= last_old_index) mark(MARK_OLD_LEASE_RENEWED);
 }
 
