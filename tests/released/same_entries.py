@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 from tests.released import entries
-from tests.released.tree import HERE
+from tests.released.tree import HERE, releases
 
 
 def main(build: str, level: int) -> str | int:
@@ -17,7 +17,7 @@ def main(build: str, level: int) -> str | int:
             print(f"SKIPPED: the release of level {level} has not been built")
             return 0
         sources = {str(path): [life for life in entries.stored(path) if entries.last_level(life) == level]
-                   for path in sorted([*HERE.glob("*/entries.xz"), *HERE.glob("rules/*.xz")])}
+                   for path in sorted([*HERE.glob(f"{releases()[level - 1]}/entries.xz"), *HERE.glob("rules/*.xz")])}
         # The crossed entries of the other case reach known crashes of older releases.
         sources["test_random_all"] = entries.random_lives(Path(build), level, {entries.PLAIN: 200})
         found = [f"{name}: {each}" for name, lives in sources.items() if lives for each in entries.differences(program, lives)]
