@@ -29,6 +29,7 @@ static uint64_t kept_bytes;
 #include "tests/support/short_history.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/engine/entries_kept.h"
+#include "tests/unit/engine/former_limits.h"
 #include "tests/unit/engine/random_crossing.h"
 #include "tests/unit/engine/random_guests.h"
 #include "tests/unit/engine/random_search.h"
@@ -442,6 +443,7 @@ static void client(void)
     void *args = txn ? draw_lock_txn() : locks ? draw_locks(&operation, true) : draw_args(operation);
     struct operation_item item = {operation, args};
     if (!item.args || operation_level(operation, item.args) > level()) return;
+    if (!keeps_former_limits(operation->name, operation->args, item.args, level())) return;
     if (operation->kind == OPERATION_QUERY) {
         question(&(struct guarded_args){.operation = {&item, 1}});
         return;
