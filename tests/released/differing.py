@@ -1,4 +1,4 @@
-"""Finds the test functions of a release that its successor does not repeat. That is the next release, or else today's tests.
+"""Finds the test functions of the last release that today's tests do not repeat.
 
 Helpers in other files are not compared, because nearly every test uses one that has changed since the release.
 """
@@ -8,7 +8,7 @@ import re
 from collections import defaultdict
 from pathlib import Path
 
-from tests.released.tree import successor_tree
+from tests.support.node import TOP
 
 # The examples and programs that a test file runs. If one has changed, all tests of that file differ.
 # In a file without a row, a function that names a path in the repository always differs.
@@ -90,23 +90,22 @@ def programs_in(path: Path) -> set[bytes]:
     return set(CODE_BLOCK.findall(VERSION.sub(b"", path.read_bytes()))) if path.suffix == ".md" else {path.read_bytes()}
 
 
-def differing(test: Path, release: Path, successor: Path) -> dict[str, bool]:
+def differing(test: Path, release: Path, today: Path) -> dict[str, bool]:
     """Returns for each test in the release's file whether it differs."""
     patterns = PROGRAMS.get(str(test.relative_to("tests")), ())
-    has_other_programs = any(programs_in(path) - programs_in(successor / path.relative_to(release))
+    has_other_programs = any(programs_in(path) - programs_in(today / path.relative_to(release))
                              for pattern in patterns for path in release.glob(pattern))
-    current = code_of_tests(successor / test)
+    current = code_of_tests(today / test)
     return {name: has_other_programs or code != current.get(name) or bool(not patterns and NAMES_A_PATH.search(code))
             for name, code in code_of_tests(release / test).items()}
 
 
-def select(extent: str, tests: list[Path], commit: str, release: Path) -> dict[Path, list[str]]:
+def select(extent: str, tests: list[Path], release: Path) -> dict[Path, list[str]]:
     """Returns the arguments for pytest by file. `extent` is "all" or "differing"."""
     assert tests and extent in ("all", "differing"), (extent, tests)
     if extent == "all":
         return {test: [str(test)] for test in tests}
-    with successor_tree(commit) as successor:
-        verdicts = {test: differing(test, release, successor) for test in tests}
+    verdicts = {test: differing(test, release, TOP) for test in tests}
     cases = {test: [f"{test}::{name}" for name, differs in verdicts[test].items() if differs] for test in tests}
-    print(f"{sum(map(len, cases.values()))} of {sum(map(len, verdicts.values()))} test functions may differ from later ones.")
+    print(f"{sum(map(len, cases.values()))} of {sum(map(len, verdicts.values()))} test functions may differ from today's.")
     return {test: names for test, names in cases.items() if names}

@@ -1,6 +1,6 @@
-"""Runs the library tests and examples of a release against today's libraries and server.
+"""Runs the library tests and examples of the last release against today's libraries and server.
 
-    python3 -m tests.released.libraries COMMIT all|differing [PYTEST_ARGUMENT]...
+    python3 -m tests.released.libraries all|differing [PYTEST_ARGUMENT]...
 """
 
 import os
@@ -12,7 +12,7 @@ from pytest import ExitCode
 
 from tests.clients.drivers import register_typescript
 from tests.released.differing import select
-from tests.released.tree import HERE, patched_tree
+from tests.released.tree import HERE, deselections, patched_tree, removed
 from tests.support import pip
 from tests.support.cache import CACHE
 from tests.support.node import TOP, binary
@@ -42,11 +42,11 @@ def share_downloads(tree):
         (tree / "build" / name).symlink_to(target)
 
 
-def main(commit, extent, *arguments):
-    with patched_tree(commit) as tree:
+def main(extent, *arguments):
+    with patched_tree() as tree:
         tests = [path.relative_to(tree) for path in sorted(tree.glob("tests/clients/test_*.py"))
                  if path.stem.removeprefix("test_") not in OTHER_TESTS]
-        if not (needed := [case for cases in select(extent, tests, commit, tree).values() for case in cases]):
+        if not (needed := [case for cases in select(extent, tests, tree).values() for case in cases]):
             return 0
         replace_libraries(tree)
         share_downloads(tree)
@@ -54,8 +54,8 @@ def main(commit, extent, *arguments):
         variables = {"TEST_COORDD": binary(), "PYTHONPATH": str(tree), "NPM_CONFIG_BEFORE": PINNED_AT,
                      "TEST_TYPESCRIPT": "" if register_typescript.MISSING else str(register_typescript.package())}
         print("Running pytest", flush=True)  # This line makes count.py require a summary.
-        status = subprocess.call([sys.executable, "-B", "-m", "pytest", "-q", "-p", "libraries_plugin", *needed, *arguments],
-                                 cwd=tree, env=os.environ | variables)
+        status = subprocess.call([sys.executable, "-B", "-m", "pytest", "-q", "-p", "libraries_plugin", *needed,
+                                  *deselections(tree, removed()), *arguments], cwd=tree, env=os.environ | variables)
     return status not in (ExitCode.OK, ExitCode.NO_TESTS_COLLECTED)  # The markers may deselect all cases that differ.
 
 

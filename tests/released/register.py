@@ -1,17 +1,27 @@
-"""Registers the commit that is checked out as a release, and writes its fixtures.
+"""Registers the commit that is checked out as a release, writes its fixtures, and retires those of the previous release.
 
     /usr/bin/python3 -m tests.released.register BUILD
 """
 
+import json
 import lzma
 import subprocess
 import sys
 from pathlib import Path
 
 from tests.released import entries, formats, life
-from tests.released.tree import HERE, releases
+from tests.released.tree import HERE, LAST, releases
 from tests.support.node import TOP
 from tests.support.releases import SHIPPED_LEVEL
+
+
+def retire(release: Path) -> None:
+    """Deletes what describes the release's programs. Its data stays."""
+    for path in release / "openapi.json.xz", release / "removed.txt", *release.glob("*.patch"):
+        path.unlink(missing_ok=True)
+    facts = json.loads((release / "life.json").read_text())
+    del facts["flags"], facts["metrics"]
+    (release / "life.json").write_text(json.dumps(facts, indent=1) + "\n")
 
 
 def main(directory: str) -> str | int:
@@ -25,6 +35,7 @@ def main(directory: str) -> str | int:
     (HERE / commit / "entries.xz").write_bytes(lzma.compress(entries.encoded(entries.sample(build, SHIPPED_LEVEL))))
     with open(HERE / "versions.txt", "a") as file:
         file.write(f"{commit}\n")
+    retire(LAST)
     return 0
 
 

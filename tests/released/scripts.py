@@ -1,6 +1,6 @@
-"""Runs the scripts of a release against today's state machine.
+"""Runs the scripts of the last release against today's state machine.
 
-    python3 -m tests.released.scripts COMMIT SCRIPT_RUN
+    python3 -m tests.released.scripts SCRIPT_RUN
 """
 
 import json
@@ -57,9 +57,9 @@ def failures(script: Path, runner: str) -> list[str]:
     return differences(expected, actual)
 
 
-def main(commit: str, runner: str) -> bool:
+def main(runner: str) -> bool:
     current = {script.read_bytes() for script in TOP.glob("tests/script/*/*.script")}
-    with patched_tree(commit) as tree:
+    with patched_tree() as tree:
         scripts = sorted(tree.glob("tests/script/*/*.script"))
         changed = [script for script in scripts if script.read_bytes() not in current]
         found = [f"{script.relative_to(tree)}: {failure}" for script in changed for failure in failures(script, runner)]

@@ -1,6 +1,6 @@
-"""Runs a release's tests of the HTTP API, or of the process and the command line, against today's program.
+"""Runs the last release's tests of the HTTP API, or of the process and the command line, against today's program.
 
-    python3 -m tests.released.server COMMIT all|differing PATTERN [PYTEST_ARGUMENT]...
+    python3 -m tests.released.server all|differing PATTERN [PYTEST_ARGUMENT]...
 
 PATTERN selects files in the release's `tests` directory, such as 'api/test_*.py'.
 """
@@ -18,7 +18,7 @@ from pytest import ExitCode
 
 from tests.released.differing import select
 from tests.released.promises import relaxed
-from tests.released.tree import HERE, patched_tree
+from tests.released.tree import HERE, LAST, deselections, patched_tree, removed
 from tests.support.node import Node, binary
 
 # These compare the program with the files or the commit from which it was built, or test only the project's tools.
@@ -44,21 +44,22 @@ def passes(test: Path, cases: list[str], tree: Path, added: set[str], arguments:
     return subprocess.call(command, cwd=tree, env=os.environ | variables) in (ExitCode.OK, ExitCode.NO_TESTS_COLLECTED)
 
 
-def main(commit: str, extent: str, pattern: str, *arguments: str) -> str | int:
-    with patched_tree(commit) as tree:
+def main(extent: str, pattern: str, *arguments: str) -> str | int:
+    with patched_tree() as tree:
         tests = sorted(path.relative_to(tree) for path in tree.glob(f"tests/{pattern}"))
         if not tests:
-            return f"no file of {commit} matches tests/{pattern}"
-        if not (needed := select(extent, tests, commit, tree)):
+            return f"no file of {LAST.name} matches tests/{pattern}"
+        if not (needed := select(extent, tests, tree)):
             return 0
+        arguments = (*deselections(tree, removed()), *arguments)
         for folder in {Path("tests/support"), *(test.parent for test in tests)}:
             for path in (tree / folder).glob("*.py"):
                 path.write_bytes(relaxed(path.read_bytes()))
         shutil.copy(HERE / "promises.py", tree)
-        with Node(tree / "build/node") as node, lzma.open(HERE / commit / "openapi.json.xz") as released:
+        with Node(tree / "build/node") as node, lzma.open(LAST / "openapi.json.xz") as released:
             added = added_fields(json.load(released), node.request("GET", "/v1/openapi.json")[2])
         failed = [str(test) for test, cases in needed.items() if not passes(test, cases, tree, added, arguments)]
-    return f"these tests of {commit} fail (see tests/released/README.md): {', '.join(failed)}" if failed else 0
+    return f"these tests of {LAST.name} fail (see tests/released/README.md): {', '.join(failed)}" if failed else 0
 
 
 if __name__ == "__main__":

@@ -1,12 +1,11 @@
-"""A test of a release is omitted only if the next release, or else today's tests, repeat it."""
+"""A test of the last release is omitted only if today's tests repeat it, or if it follows an agreed break."""
 
-from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
-from tests.released import tree
 from tests.released.differing import PROGRAMS, differing, select
+from tests.released.tree import deselections, removed
 from tests.support.node import TOP
 
 SOURCE = '''"""A docstring."""
@@ -58,13 +57,30 @@ def test_a_function_differs_unless_its_examples_are_known_to_be_unchanged(tmp_pa
     assert names(tmp_path, test, files | {"README.md": PAGE}, files | {"README.md": page}) == expected
 
 
-def test_a_release_is_compared_with_the_next_one_and_the_last_with_today(tmp_path, monkeypatch):
+def test_only_the_differing_functions_are_selected(tmp_path, monkeypatch):
     test = Path("tests/api/test_x.py")
     names(tmp_path, test, {test: SOURCE}, {test: SOURCE.replace("[1, 2]", "[1]")})
-    monkeypatch.setattr(tree, "releases", lambda: ["old", "new"])
-    monkeypatch.setattr(tree, "patched_tree", lambda commit: nullcontext(tmp_path / commit))
-    assert select("differing", [test], "old", tmp_path / "old") == {test: [f"{test}::test_b"]}
-    assert select("differing", [test], "new", tmp_path / "new") == {test: [f"{test}::test_a", f"{test}::test_b"]}
+    monkeypatch.setattr("tests.released.differing.TOP", tmp_path / "new")
+    assert select("differing", [test], tmp_path / "old") == {test: [f"{test}::test_b"]}
+    assert select("all", [test], tmp_path / "old") == {test: [str(test)]}
+
+
+def test_each_paragraph_of_removals_names_its_break(tmp_path):
+    path = tmp_path / "removed.txt"
+    path.write_text("Break: One goes.\na\nb\n\nBreak: Another goes.\nc\n")
+    assert removed(path) == ["a", "b", "c"]
+    path.write_text("Break: One goes.\na\n\nb\nc\n")
+    with pytest.raises(SystemExit, match='"b" must be preceded by "Break: "'):
+        removed(path)
+
+
+def test_a_removal_deselects_exactly_one_function(tmp_path):
+    test = "tests/api/test_x.py"
+    names(tmp_path, test, {test: SOURCE + "def test_a_too(): pass\n"}, {})
+    assert deselections(tmp_path / "old", ["coordd a --b", f"{test}::test_b[1]"]) == ["--deselect=api/test_x.py::test_b[1]"]
+    for name in "test_a", "test_c", "":
+        with pytest.raises(SystemExit, match="exactly one"):
+            deselections(tmp_path / "old", [f"{test}::{name}"])
 
 
 def test_the_table_names_existing_files():

@@ -1,4 +1,4 @@
-"""What was released stays: every operation, argument, field and code, and the data. Each directory here is a version."""
+"""Every operation, argument, field, error code and flag of the last release still exists, and the data of every release opens."""
 
 import json
 import lzma
@@ -6,27 +6,18 @@ import os
 import re
 import subprocess
 import time
-from pathlib import Path
-from urllib.parse import urldefrag, urljoin
+from urllib.parse import urldefrag
 
 import pytest
 
-from tests.released.layout import comparable
 from tests.released.life import Life, NodeWithAllPorts, flags
+from tests.released.tree import HERE, LAST, releases, removed
+from tests.support.document import declare_defaults
 from tests.support.node import Node
 from tests.support.releases import changed
 
-VERSIONS = sorted(path.parent for path in Path(__file__).parent.glob("*/life.json"))
 TEXTS = {"title", "summary", "description", "example", "examples"}
-
-
-# A wait in vain was a success: curl -f went on.
-MENDED = {"/paths//v1/wait/get/responses/304", "/paths//v1/groups/{group}/wait/get/responses/304"}
-# A guard may be by an election; then, and only then, it has no lock.
-MENDED |= {'/paths//v1/guards/{prefix}/put/x-required/"lock"', '/components/schemas/op.guard.put/required/"lock"',
-           "/components/schemas/guard/properties/lock/type: 'string' became ['string', 'null']"}
-# These fields accept fractions. An integer is still returned as an integer.
-FRACTIONS = re.compile("load|inflight|capacity|backoff_factor")
+LEVEL = "x-level"  # The specification omits a level that every serving cluster has, which includes all released ones.
 
 
 def named(items):
@@ -40,14 +31,13 @@ def lost(old, new, where=""):
     if isinstance(old, dict) and isinstance(new, dict):
         if "oneOf" in new and "type" in old and re.search("/(parameters|requestBody|op\\.)", where):  # it takes more than before
             return min((lost(old, choice, where) for choice in new["oneOf"]), key=len)
+        new = {LEVEL: old.get(LEVEL)} | new
         return [found for key in old if key not in TEXTS or isinstance(old[key], dict)
                 for found in (lost(old[key], new[key], f"{where}/{key}") if key in new else [f"{where}/{key}"])]
     if isinstance(old, list) and isinstance(new, list):
         kept = {key: item for key, item in named(old).items()  # one that has grown is there, too
                 if key in named(new) or not any(isinstance(each, dict) and not lost(item, each, where) for each in new)}
         return lost(kept, named(new), where)
-    if (old, new) == ("integer", "number") and FRACTIONS.search(where):
-        return []
     is_limit = where.endswith(("/maximum", "/maxLength", "/maxItems"))
     if is_limit and re.search("/(parameters|requestBod|op\\.)", where) and new > old:
         return []  # An argument accepts more than before.
@@ -63,7 +53,7 @@ def losses(old, new):
         if moved and {"$ref": f"#/components/schemas/{moved[1]}"} in new_schemas[moved[2]].get("allOf", []):
             continue  # It extends the old schema.
         found.update(lost(old_schemas[moved[1]], new_schemas[moved[2]], loss) if moved else [loss])
-    return {loss for loss in found if not loss.endswith("'/properties/warning")}  # Only a whole response has a warning.
+    return found
 
 
 def required(document):
@@ -73,52 +63,81 @@ def required(document):
             + [argument["name"] for argument in operation.get("parameters", []) if argument.get("required")]}
 
 
-@pytest.fixture(params=VERSIONS, ids=lambda version: version.name)
-def version(request):
-    return request.param
+def join_durations(schema):
+    """0.10.0 lists the durations that a later level added as a third choice."""
+    for child in schema.values() if isinstance(schema, dict) else schema if isinstance(schema, list) else ():
+        join_durations(child)
+    match schema:
+        case {"oneOf": [{"pattern": "^[0-9Pp]"}, first, {"minimum": least}] as choices} if least == first["maximum"] + 1:
+            first["maximum"] = choices.pop()["maximum"]
 
 
-def test_the_api_only_grows(version, tmp_path):
-    old = json.loads(lzma.decompress((version / "openapi.json.xz").read_bytes()))
-    with Node(tmp_path) as node:
-        new = node.request("GET", "/v1/openapi.json")[2]
-        for tag in old.get("tags", []):
-            if "externalDocs" in tag:  # A page of the manual may move, but its released address must still lead to it.
-                path = urldefrag(tag["externalDocs"].pop("url")).url
-                path = urljoin(path, node.request("GET", path)[1].get("Location", ""))
-                assert node.request("GET", urldefrag(path).url)[0] == 200, tag["name"]
+def comparable(document):
+    """Removes the examples of responses, and replaces each reference to a shared response with that response."""
+    document = declare_defaults(document)
+    shared = document["components"]["responses"]
+    for methods in document["paths"].values():
+        for responses in (operation["responses"] for operation in methods.values()):
+            for status, response in responses.items():
+                if "$ref" in response:
+                    responses[status] = shared[response["$ref"].rsplit("/", 1)[1]]
+                for content in response.get("content", {}).values():
+                    content.pop("example", None)
+    return document
+
+
+@pytest.fixture
+def old():
+    document = comparable(json.loads(lzma.decompress((LAST / "openapi.json.xz").read_bytes())))
+    del document["info"]["version"]
+    join_durations(document)
+    return document
+
+
+@pytest.fixture
+def node(tmp_path):
+    with Node(tmp_path) as running:
+        yield running
+
+
+@pytest.fixture
+def new(node):
+    return comparable(node.request("GET", "/v1/openapi.json")[2])
+
+
+def test_the_api_only_grows(old, new, node):
+    for tag in old["tags"]:
+        if "externalDocs" in tag:
+            assert node.request("GET", urldefrag(tag["externalDocs"].pop("url")).url)[0] == 200, tag["name"]
     assert len(old["paths"]) > 50
-    del old["info"]["version"]
-    assert not losses(*comparable(old, new)) - MENDED
-    now = {name for name in required(new) if name[0] in old["paths"] and name[1] in old["paths"][name[0]]}
-    assert now == required(old) - {("/v1/guards/{prefix}", "put", "lock")}
+    assert not losses(old, new)
+    assert {name for name in required(new) if name[1] in old["paths"].get(name[0], ())} == required(old)
 
 
-def test_the_comparison_notices_what_is_lost(tmp_path):
-    old = json.loads(lzma.decompress((VERSIONS[0] / "openapi.json.xz").read_bytes()))
-    with Node(tmp_path) as node:
-        new = node.request("GET", "/v1/openapi.json")[2]
-    before = losses(*comparable(old, new))
+def test_the_comparison_notices_what_is_lost(old, new):
     components = new["components"]
     body = components["requestBodies"]["lock_acquire_request"]["content"]["application/json"]["schema"]["properties"]
     del body["owner"], components["schemas"]["lock_grant"]["properties"]["token"]
     body["priority"]["maximum"] -= 1
-    body["mode"]["x-default"] = "shared"
+    body["ttl"]["oneOf"][1]["maximum"] -= 1
+    body["mode"]["default"] = "shared"
     components["schemas"]["lock_acquire_error"]["allOf"][1]["properties"].clear()
     del new["paths"]["/v1/queues/{queue}/claim"]["post"]["x-plain-text"]
-    found = " ".join(losses(*comparable(old, new)) - before)
-    for part in ("properties/owner", "lock_grant/properties/token", "priority/maximum", "acquire/post/responses/default",
-                 "text/plain", "mode/default"):
+    found = " ".join(losses(old, new))
+    for part in ("properties/owner", "lock_grant/properties/token", "priority/maximum", "ttl/oneOf", "lock_acquire_error/allOf",
+                 "claim/post/x-plain-text", "mode/default"):
         assert part in found
 
 
-def test_the_command_line_only_grows(version):
-    """Each command takes the flags that it took."""
-    now = flags(os.environ["TEST_COORDD"])
-    for command, its in json.loads((version / "life.json").read_text()).get("flags", {}).items():
-        assert not set(its) - set(now[command]), command
+def test_the_command_line_only_grows():
+    def lines(commands):
+        return {f"coordd {command} {flag}" for command in commands for flag in commands[command]}
+
+    gone = lines(json.loads((LAST / "life.json").read_text())["flags"]) - lines(flags(os.environ["TEST_COORDD"]))
+    assert gone == {line for line in removed() if line.startswith("coordd ")}
 
 
+@pytest.mark.parametrize("version", [HERE / commit for commit in releases()], ids=releases())
 def test_its_data_go_on(version, tmp_path):
     """As if the node had been killed under that version and started with this one."""
     facts = json.loads((version / "life.json").read_text())
@@ -130,5 +149,5 @@ def test_its_data_go_on(version, tmp_path):
         now = life.looks(facts["looks"])
         assert not [found for path, then in facts["looks"].items() for found in changed(then, now[path], path)]
         life.goes_on()
-        now = life.metrics()  # some come with what they count
-        assert not [name for name in facts["metrics"] if name not in now]
+        if version == LAST:  # Some metrics appear only with the objects that they count.
+            assert not set(facts["metrics"]) - set(life.metrics())

@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154
 
 # Each group's tests are dealt out to this many parts. A group needs at least one test for each part.
-declare -A part_counts=([seeds]=10 [bugs]=6 [compute]=1 [nodes]=16 [released]=6 [soak]=1 [tsan]=8 [asan]=8 [fuzz]=4 [deploy]=1)
+declare -A part_counts=([seeds]=10 [bugs]=6 [compute]=1 [nodes]=16 [released]=3 [soak]=1 [tsan]=8 [asan]=8 [fuzz]=4 [deploy]=1)
 mapfile -t groups < <(printf '%s\n' "${!part_counts[@]}" | sort)
 # These groups use no real clock, so they run at idle priority while the others wait for their nodes.
 computations=' compute seeds '
