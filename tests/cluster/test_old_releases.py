@@ -1,6 +1,8 @@
 """A crashed cluster of any release opens whole when all its nodes restart on this version, and so do its backups."""
 
+import contextlib
 import re
+import shutil
 import subprocess
 from urllib.request import urlopen
 
@@ -18,6 +20,7 @@ pytestmark = needs_released
 
 FLOOR = SHIPPED_LEVEL - 1
 FIRST_BACKUP_LEVEL = 2
+WAITS = "this node belongs to no cluster yet"
 BOTH_WAYS = f"upgrade to 0.{FLOOR} without max-level first, or restart all nodes on 0.{SHIPPED_LEVEL}"
 
 
@@ -199,3 +202,55 @@ def test_a_name_of_63_bytes_needs_a_restart_of_all_nodes(tmp_path):
         restart_all(cluster)
         until(lambda: level(cluster, name) == SHIPPED_LEVEL, "the level has risen", pause_s=0.02)
         assert holds(cluster, name, "kept", token)
+
+
+def grown_cluster(directory, program, first):
+    """The first member has no peer in its settings, so only the others can tell it that its cluster exists."""
+    cluster = Cluster(directory, 0, *PACE)
+    cluster.make(first)
+    run(program, lambda: cluster.restart(first))
+    for name in "n2", "n3":
+        run(program, lambda name=name: cluster.join(name, first))
+        until(lambda name=name: (cluster.member(name, at=first) or {}).get("role") in VOTERS, f"{name} votes")
+    return cluster
+
+
+@pytest.mark.parametrize("old, first", [(FLOOR - 1, "n1"), (FLOOR, "n" * 63)], ids=["level", "name"])
+def test_a_member_that_is_reinstalled_with_this_version_starts_no_second_cluster(tmp_path, old, first):
+    with contextlib.closing(grown_cluster(tmp_path, RELEASES[old - 1], first)) as cluster:
+        token = hold(cluster, "n2", "kept")
+        cluster.kill9(first)
+        shutil.rmtree(cluster[first].data)
+        cluster.launch(first)
+
+        def is_rejected():
+            status, _, problem = cluster.ask(first, "POST", "/v1/locks/kept/acquire?ttl=1h")
+            assert status in (0, 503), problem
+            return status and "restart all nodes" in problem["detail"]
+
+        until(is_rejected, "it names the way forward", pause_s=0.02)
+        for name in "n2", "n3":
+            cluster.stop(name)
+        waits = cluster[first].log_text().count(WAITS)
+        until(lambda: is_rejected() and cluster[first].log_text().count(WAITS) > waits, "it still waits", pause_s=0.1)
+        for name in "n2", "n3":
+            cluster.launch(name)
+        cluster.wait_ready(first)
+        assert holds(cluster, first, "kept", token)
+
+
+def test_a_restored_node_waits_while_an_old_member_runs(tmp_path):
+    with contextlib.closing(grown_cluster(tmp_path, RELEASES[FLOOR - 2], "n1")) as cluster:
+        coordd("backup", tmp_path / "backup", "--endpoints", f"http://127.0.0.1:{cluster.ports['n2']}")
+        cluster.kill9("n1")
+        shutil.rmtree(cluster["n1"].data)
+        coordd("restore", tmp_path / "backup", "--data-dir", cluster["n1"].data, "--name", "n1")
+        cluster.make("n4")
+        listed = f"n1={cluster.address('n1')},n4={cluster.address('n4')}"
+        for name in "n1", "n4":
+            cluster.make(name, "--initial-cluster", listed)
+            cluster.launch(name)
+        until(lambda: "belongs to another cluster, which is running" in cluster["n1"].log_text(), "it waits", 30, 0.02)
+        for name in "n2", "n3":
+            cluster.stop(name)
+        cluster.wait_ready("n1")
