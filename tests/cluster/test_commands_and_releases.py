@@ -6,15 +6,16 @@ from pathlib import Path
 from tests.support.backups import coordd
 from tests.support.client import ended
 from tests.support.node import Node, binary, until
-from tests.support.releases import RELEASES, needs_released, run
+from tests.support.releases import LAST_RELEASE, RELEASES, needs_released, run
 from tests.support.wrappers import enqueue, get
 
 pytestmark = needs_released
 TOO_OLD = "the node is too old for this command"
 
 
-def released(level: int, directory: Path) -> Node:
-    node = run(RELEASES[level - 1], Node(directory).start)
+def released(level: int, directory: Path, program: str = "") -> Node:
+    """Starts the release of that level, or holds the given program at it."""
+    node = run(program or RELEASES[level - 1], Node(directory, *([f"--max-level={level}"] if program else [])).start)
     until(lambda: get(node, "/v1/cluster").get("level") == level, "the level has risen")
     return node
 
@@ -47,22 +48,30 @@ def test_the_commands_work_with_the_last_release(tmp_path: Path) -> None:
             holder.terminate()
 
 
-def test_the_commands_fail_without_any_effect_at_an_old_node(tmp_path: Path) -> None:
-    commands = {"call lock.hold job": 3, "work jobs -- echo ran": 125, "member web a -- echo ran": 125,
-                "member web a --join-later -- echo ran": 125, "apply settings.yaml": 3, "backup file": 3, "doctor": 3}
-    with released(4, tmp_path) as node:
+def test_the_commands_fail_at_a_node_that_does_not_name_its_cluster(tmp_path: Path) -> None:
+    wrappers = ["lock job", "elect db", "once job", "work jobs", "member web a", "member web b --join-later"]
+    commands = {f"{wrapper} -- echo ran": 125 for wrapper in wrappers}
+    commands |= dict.fromkeys(["call lock.hold held", "watch key", "put key value"], 3)
+    with released(7, tmp_path) as node:
         task = prepare(node)
         for command, process in {command: start(node, *command.split()) for command in commands}.items():
             code, output, error = ended(process)
             assert (code, output) == (commands[command], "") and TOO_OLD in error, f"{command}: {error}"
-        assert [get(node, task)[field] for field in ("state", "releases", "losses")] == ["ready", 1, 0]
-        assert len(get(node, "/v1/groups/web/members")["members"]) == 1 and not (tmp_path / "file").exists()
+        assert get(node, task)["attempts"] == 0
+        assert ended(start(node, "call", "cluster.get", "--field=level"))[:2] == (0, "7\n")
 
 
-def test_a_member_stops_if_the_node_rejects_its_heartbeats(tmp_path: Path) -> None:
-    with released(7, tmp_path) as node:
+def test_the_commands_fail_if_the_cluster_lacks_a_feature(tmp_path: Path) -> None:
+    with released(4, tmp_path / "old") as node:
+        for command in "backup file", "doctor":
+            code, _, error = ended(start(node, *command.split()))
+            assert code == 3 and TOO_OLD in error and not (node.directory / "file").exists(), f"{command}: {error}"
+    with released(4, tmp_path / "held", LAST_RELEASE) as node:
+        code, output, error = ended(start(node, "call", "lock.hold", "job"))
+        assert (code, output) == (3, "") and TOO_OLD in error, error
+    with released(7, tmp_path / "unhealthy", LAST_RELEASE) as node:
         code, _, error = ended(start(node, "member", "web", "a", "--ttl=3s", "--check=false", "--", "sleep", "100"))
-        assert code == 120 and TOO_OLD in error, error
+        assert code == 120 and "level" in error, error
 
 
 def parties(node: Node) -> list[str]:

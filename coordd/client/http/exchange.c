@@ -303,7 +303,7 @@ static void parse_response(struct exchange *exchange, CURLcode code)
     char detail[DETAIL_SIZE];
     wording_detail(response, detail, sizeof detail);
     /* A node that repeats Coord-Echo knows all parameters of the commands, so the user has chosen the unknown one. */
-    response->node_too_old =
+    response->node_too_old |=
         response->status == 400 && !exchange->keepalives->echoes && strstr(detail, " is unknown here");
     if (code != CURLE_OK)
         snprintf(response->reason, sizeof response->reason, "%s: %s", node,
@@ -581,7 +581,7 @@ enum failure exchange_explain(struct exchange *exchange)
                  "%s: cannot connect to the socket; check its path and permissions", node);
     response->tls_failed = rejected || unverified || code == CURLE_SSL_CERTPROBLEM;
     response->misdirected |= plain || code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL;
-    response->permanent = is_locked_out(exchange, code, rejected);
+    response->permanent = is_locked_out(exchange, code, rejected) || response->node_too_old;
     if (response->tls_failed || response->misdirected) return FAILURE_MISCONFIGURED;
     return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
                    code == CURLE_SSL_CONNECT_ERROR

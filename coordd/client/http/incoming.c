@@ -70,6 +70,15 @@ static void accept_real_head(struct exchange *exchange, struct slice head, long 
         status == 204 || status == 304 ? 0 : number_in(head, "Content-Length:", UINT64_MAX);
 }
 
+/* Such a node would accept the tokens and revisions of a different cluster. A supported node lacks Coord-Cluster only
+ * until it has joined a cluster, and it repeats the echo. */
+static bool ignores_cluster(struct slice head, long status)
+{
+    struct slice value;
+    return status < 500 && find_header(head, "Coord-Term:", &value) &&
+           !find_header(head, "Coord-Cluster:", &value);
+}
+
 static bool accept_head(struct exchange *exchange, struct slice head)
 {
     struct incoming *incoming = &exchange->incoming;
@@ -82,6 +91,11 @@ static bool accept_head(struct exchange *exchange, struct slice head)
                 "coordd: warning: closing a connection to %s: the response belongs to a different request\n",
                 exchange->endpoint->name);
         return reject(exchange, "the response belongs to a different request");
+    }
+    /* Plain reads stay possible, because an operator must be able to inspect a cluster before its upgrade. */
+    if (!echoes && (exchange->request.method || exchange->request.on_data) && ignores_cluster(head, status)) {
+        exchange->response.node_too_old = true;
+        return reject(exchange, NODE_TOO_OLD);
     }
     if (find_header(head, "Coord-Node:", &value)) exchange->keepalives->echoes = echoes;
     if (!find_header(head, "Coord-Keepalive-Ms:", &value)) {
