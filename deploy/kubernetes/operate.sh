@@ -102,12 +102,18 @@ set_aside() { # POD. A node ignores names that start with a dot.
     echo "$1: the previous data is in $aside"
 }
 
+require_rejoin() {
+    [[ $(offline "$name-0" coordd recover --help) = *--rejoin* ]] ||
+        fail "the image is too old for this script; use the operate.sh of that release"
+}
+
 rejoin() { offline "$1" coordd recover --data-dir /data --rejoin >/dev/null; }
 
 restore() { # FILE
     local pod
     [ -r "$1" ] || fail "cannot read $1"
     require_stopped
+    require_rejoin
     kube exec -i "$name-0" -c maintenance -- sh -ec 'rm -rf /data/.restore; mkdir /data/.restore; cd /data/.restore
         cat >backup && coordd restore backup --data-dir data --name "$0" || { rm -rf /data/.restore; exit 1; }' "$name-0" <"$1" ||
         fail "the restore failed, and has changed no data"
@@ -132,6 +138,7 @@ recover() { # POD OPTION...
     [[ $* != *--evidence* ]] || flags=-ic
     [[ " ${pods[*]} " = *" $1 "* ]] || fail "$1 is not one of the pods ${pods[*]}"
     require_stopped
+    require_rejoin
     before=$(state)
     set_state unfinished
     # The pod prints the status, because kubectl also exits with 1 if it loses the connection after the data has changed.

@@ -66,6 +66,15 @@ def test_the_old_cluster_starts_after_a_rejected_recovery() -> None:
     operate("start")
 
 
+@pytest.mark.parametrize("command", [["restore", "kubectl"], ["recover", "coordd-0"]])
+def test_an_image_that_cannot_rejoin_changes_no_data(command: list[str]) -> None:
+    Path("coordd").write_text("#!/bin/sh\ncase $* in *--rejoin*) exit 2 ;; esac\n", "ascii")
+    Path("coordd").chmod(0o755)
+    Path("coordd-1/log").mkdir()
+    assert "operate.sh of that release" in operate(*command, fails=True)
+    assert Path("coordd-1/log").exists() and Path("state").read_text("ascii") == "stopped"
+
+
 def test_the_backup_of_a_cluster_that_restarted_empty_is_not_the_default() -> None:
     for age, name in enumerate(["aa-2", "aa-1"]):
         Path(f"backups/coordd-{name}.backup").write_text(name, "ascii")
