@@ -222,14 +222,12 @@ def test_a_member_with_no_drain_leaves_at_sigterm_and_does_not_rejoin(node, clie
 
 
 def test_a_member_is_unhealthy_until_its_check_has_passed(node, client, tmp_path):
-    """With this TTL, the check does not run during the test."""
+    """With this TTL, the check does not run during the test. The first heartbeat, which has the load, precedes the command."""
     node.request("PUT", "/v1/groups/web?fall=3")
-    client("member", "web", "a", "--ttl", "5m", "--check", "true", *SLEEP)
+    client("member", "web", "a", "--ttl", "5m", "--check", "true", "--load", "0.35", *SLEEP)
     assert until(lambda: member(node).get("health"), "the member has joined") == "fail"
     pids(tmp_path, 1)
-    assert member(node)["health"] == "fail"
-    client("member", "web", "c", "--ttl", "3s", "--load", "0.35")
-    until(lambda: node.request("GET", "/v1/groups/web/members/c")[2].get("load") == 0.35, "a heartbeat reports the load")
+    assert (member(node)["health"], member(node)["load"]) == ("fail", 0.35)
     for option in ("--load=-1", "--load=1.2.3", "--load=", "--check= "):
         code, _, said = ended(client("member", "web", "b", option, "--", "true"))
         assert code == 125 and option.split("=")[0] in said
