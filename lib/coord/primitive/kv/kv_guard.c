@@ -86,7 +86,7 @@ struct prefix_args {
     struct slice prefix;
 };
 static const struct field prefix_fields[] = {
-    FIELD(1, BYTES, prefix_args, prefix, "prefix", .flags = FIELD_REQUIRED, .min = 1, KV_KEY_SIZE,
+    FIELD(1, BYTES, prefix_args, prefix, "prefix", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
           .about = "The guarded key prefix."),
 };
 const struct record kv_guard_prefix_record = RECORD("guard_prefix", prefix_args, prefix_fields);
@@ -96,7 +96,7 @@ struct put_args {
     uint64_t if_match;
 };
 static const struct field put_fields[] = {
-    FIELD(1, BYTES, put_args, prefix, "prefix", .flags = FIELD_REQUIRED, .min = 1, KV_KEY_SIZE,
+    FIELD(1, BYTES, put_args, prefix, "prefix", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
           .about = "The guarded key prefix."),
     FIELD(2, NAME, put_args, lock, "lock", .flags = FIELD_EITHER, .max = 255,
           .about =
@@ -136,10 +136,11 @@ static const struct field unguarded_fields[] = {
 const struct record kv_unguarded_record = RECORD("unguarded", unguarded, unguarded_fields);
 
 static const struct field list_args_fields[] = {
-    FIELD(1, BYTES, page_args, prefix, "prefix", KV_KEY_SIZE,
+    FIELD(1, BYTES, page_args, prefix, "prefix", .max = KV_KEY_MAX,
           .about = "List only the guards whose prefix starts with this string."),
     PAGE_LIMIT(2, "Maximum number of guards in the page."),
-    FIELD(3, BYTES, page_args, cursor, "cursor", KV_KEY_SIZE, .about = "The `cursor` of the previous page."),
+    FIELD(3, BYTES, page_args, cursor, "cursor", .max = KV_KEY_MAX,
+          .about = "The `cursor` of the previous page."),
 };
 const struct record kv_guard_list_args_record = RECORD("guard_list", page_args, list_args_fields);
 

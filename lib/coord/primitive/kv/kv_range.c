@@ -66,13 +66,14 @@ bool kv_range_precedes(const struct kv_range_args *args, const struct kv_item *a
 static const char *const order_choices[] = {"key", "version", "create_revision", "revision", "value", NULL};
 
 static const struct field args_fields[] = {
-    FIELD(1, BYTES, kv_range_args, key, "key", KV_KEY_SIZE,
+    FIELD(1, BYTES, kv_range_args, key, "key", .max = KV_KEY_MAX,
           .about = "Read only this key. Cannot be combined with `prefix`, `from` or `to`."),
-    FIELD(2, BYTES, kv_range_args, prefix, "prefix", KV_KEY_SIZE,
+    FIELD(2, BYTES, kv_range_args, prefix, "prefix", .max = KV_KEY_MAX,
           .about = "Read only the keys that start with this prefix."),
-    FIELD(3, BYTES, kv_range_args, from, "from", KV_BOUND_SIZE,
+    FIELD(3, BYTES, kv_range_args, from, "from", .max = KV_KEY_MAX + 1,
           .about = "Start of the key range (inclusive)."),
-    FIELD(4, BYTES, kv_range_args, to, "to", KV_BOUND_SIZE, .about = "End of the key range (exclusive)."),
+    FIELD(4, BYTES, kv_range_args, to, "to", .max = KV_KEY_MAX + 1,
+          .about = "End of the key range (exclusive)."),
     FIELD(5, UINT, kv_range_args, at, "at", .min = 1,
           .about = "Read the state at this revision instead of the current state. The revision must still be "
                    "in the event history, and no etcd client may have compacted it."),

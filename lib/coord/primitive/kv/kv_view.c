@@ -91,7 +91,7 @@ struct get_args {
     uint64_t at, at_time_ms;
 };
 static const struct field get_args_fields[] = {
-    FIELD(1, BYTES, get_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, KV_KEY_SIZE,
+    FIELD(1, BYTES, get_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
           .about = "The key, which can contain any bytes."),
     FIELD(2, UINT, get_args, at, "at", .min = 1,
           .about = "Read the state at this revision instead of the current state. The revision must still be "
@@ -168,16 +168,17 @@ struct list_args {
     bool keys_only, count_only, reverse;
 };
 static const struct field list_args_fields[] = {
-    FIELD(1, BYTES, list_args, prefix, "prefix", KV_KEY_SIZE,
+    FIELD(1, BYTES, list_args, prefix, "prefix", .max = KV_KEY_MAX,
           .about = "List only the keys that start with this prefix."),
-    FIELD(2, BYTES, list_args, from, "from", KV_BOUND_SIZE,
+    FIELD(2, BYTES, list_args, from, "from", .max = KV_KEY_MAX + 1,
           .about = "Start of the key range (inclusive), also with `reverse`."),
-    FIELD(3, BYTES, list_args, to, "to", KV_BOUND_SIZE,
+    FIELD(3, BYTES, list_args, to, "to", .max = KV_KEY_MAX + 1,
           .about = "End of the key range (exclusive), also with `reverse`."),
     FIELD(4, UINT, list_args, limit, "limit", .min = 1, .max = LIST_MAX,
           .about = "Maximum number of keys and prefixes in the page (default: 100). A page also ends after 2 "
                    "MiB of values."),
-    FIELD(5, BYTES, list_args, cursor, "cursor", KV_KEY_SIZE, .about = "The `cursor` of the previous page."),
+    FIELD(5, BYTES, list_args, cursor, "cursor", .max = KV_KEY_MAX,
+          .about = "The `cursor` of the previous page."),
     FIELD(6, UINT, list_args, at, "at", .min = 1,
           .about = "Read the state at this revision instead of the current state. The revision must still be "
                    "in the event history."),
