@@ -187,11 +187,13 @@ static void saturated_proxies(void)
     saturated_links();
 }
 
+/* A node can flush one incarnation for each member in a row, and those flushes must fit into an election timeout. */
 static void slow_disks(void)
 {
+    enum { STALL_MAX_MS = 900 };
     add_load(HEAVY_LOAD);
     scenarios_throttle(NULL, draw_wide(UINT64_C(3) * HEAVY_LOAD, 2), draw_wide(1, 5));
-    uint64_t flush_ms = draw_wide(100, 2);
+    uint64_t flush_ms = lesser(draw_wide(100, 2), STALL_MAX_MS / world.node_count);
     for (size_t n = 1; n <= world.node_count; n++) nodes[n].flush_ms = flush_ms;
     expect_no_rejection(SILENCE_MS);
 }
