@@ -9,6 +9,7 @@
 #include "coord/access/auth.h"
 #include "coord/txn/txn.h"
 #include "tests/sim/clients/largest.h"
+#include "tests/sim/world/old_release.h"
 #include "tests/support/arguments.h"
 
 enum { TRIES = 9, TRIES_EACH = 3, WAIT_MS = 6000 };
@@ -244,8 +245,13 @@ static void begin(struct drawing *drawing, const struct record *record)
     asker->on_lease = !record_field(record, SLICE("ttl")) || draw(3) == 0;
 }
 
+enum { HELD_OPEN_LEVEL = 5 };
+
 static bool gives(struct drawing *drawing, const struct record *record, const struct field *field)
 {
+    /* An old release rejected turn=held_open, which the node that stands in for it would accept. */
+    if (old_release_level() && old_release_level() < HELD_OPEN_LEVEL && strcmp(field->name, "turn") == 0)
+        return false;
     struct asker *asker = asker_of(drawing);
     bool lasts = strcmp(field->name, "ttl") == 0 && field->min, lease = strcmp(field->name, "lease") == 0;
     bool page = strcmp(field->name, "limit") == 0 && record_field(record, SLICE("cursor"));
