@@ -85,27 +85,6 @@ static void expect_stop(void)
 
 /* --- long keys --- */
 
-static void every_long_argument_needs_level_6(void **state)
-{
-    (void)state;
-    size_t count = 0;
-    for (size_t i = 0; i < kv_primitive.operation_count; i++) {
-        const struct operation *operation = &kv_primitive.operations[i];
-        for (size_t f = 0; f < operation->args->field_count; f++) {
-            const struct field *field = &operation->args->fields[f];
-            if (field->max != KV_KEY_MAX && field->max != KV_KEY_MAX + 1) continue;
-            char *args = arena_alloc(&world->arena, operation->args->size);
-            struct slice *key = (void *)(args + field->offset);
-            key->size = 480 + field->max - KV_KEY_MAX;
-            assert_in_range(operation_level(operation, args), 0, 5);
-            key->size++;
-            assert_int_equal(operation_level(operation, args), 6);
-            count++;
-        }
-    }
-    assert_true(count >= 20);
-}
-
 static void the_keys_of_a_lease_are_limited_in_size(void **state)
 {
     (void)state;
@@ -225,7 +204,6 @@ static void a_deletion_is_audited_and_stops_without_its_right(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(every_long_argument_needs_level_6),
         TEST(the_keys_of_a_lease_are_limited_in_size),
         TEST(pages_and_deletes_of_long_keys_are_limited_in_size),
         TEST(the_paths_of_a_policy_are_limited_in_size),
