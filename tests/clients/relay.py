@@ -132,7 +132,8 @@ class Relay:
                     data = self.without_dropped_headers(data).replace(b"\r\n", b"\r\n" + self.added_headers, 1)
                 latest["request"].has_head = True
                 if waits and latest["action"] != BUFFER:  # The other actions apply to the real response.
-                    client.sendall(data)
+                    with contextlib.suppress(OSError):  # A test may still await the response to a disconnected client.
+                        client.sendall(data)
                     continue
                 latest["request"].executed = True
                 if latest["action"] == LOSE:
