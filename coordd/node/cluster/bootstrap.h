@@ -16,7 +16,5 @@ bool bootstrap_open(struct node *node, const struct restore_origin *origin, char
 /* Takes the place of node_turn until the node has a cluster. */
 bool bootstrap_turn(struct node *node);
 void bootstrap_close(struct node *node);
-/* Implements `incompatible` of struct peers_settings. The context is the node. */
-void bootstrap_note_incompatible(void *context, const char *name, const char *why);
 
 #endif

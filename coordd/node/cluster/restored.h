@@ -29,8 +29,6 @@ struct restored *restored_new(const struct restore_origin *origin); /* Release t
 /* Handles a frame or a greeting. `names` is this node's --initial-cluster, as in struct wire_founding. */
 void restored_take(struct node *node, struct restored *restored, const struct peer_frame *frame,
                    const char *names);
-/* Notes a member of a cluster whose version cannot link to this node. It counts as connected while it redials. */
-void restored_note_incompatible(const struct node *node, struct restored *restored, const char *name);
 /* Handles a WIRE_RESTORED frame at a node with an empty data directory. */
 void restored_answer(struct node *node, const struct peer_frame *frame, const char *names);
 
