@@ -16,9 +16,9 @@ def metric(client, name):
 
 
 @pytest.mark.timing
-def test_they_neither_cost_a_lock_nor_lock_out_other_clients(everyone, tmp_path):
-    @everyone
-    def _(t):
+def test_they_neither_cost_a_lock_nor_lock_out_other_clients(cases, tmp_path):
+    # One driver at a time: the threads and reconnections of all of them together can starve a process for longer than the TTL.
+    for t in cases():
         with Node(tmp_path / t.name, "--connections-max", str(CONNECTIONS)) as node, \
                 Driver(t.name, t.driver.command, tmp_path) as driver, node.client() as observer:
             urls = [f"http://127.0.0.1:{node.port}"]
