@@ -1,6 +1,5 @@
 #include "storage/force_new_cluster.h"
 
-#include "base/min_max.h"
 #include "coord/coord.h"
 #include "coord/event.h"
 #include "coord/journal/journal.h"
@@ -52,8 +51,7 @@ static void convert_rows(struct next_state *next, const struct state_mark *mark,
 
 static uint64_t first_index(uint64_t applied, uint64_t now_ms)
 {
-    uint64_t time_ms = larger(now_ms, NEW_CLUSTER_EPOCH_MS), fast_ms = lesser(time_ms, NEW_CLUSTER_SLOWER_MS);
-    uint64_t index = (fast_ms - NEW_CLUSTER_EPOCH_MS) * NEW_CLUSTER_PER_MS + (time_ms - fast_ms);
+    uint64_t index = first_index_at(now_ms);
     return index > applied ? index : applied + NEW_CLUSTER_GAP;
 }
 

@@ -1,28 +1,15 @@
 /* Creates a new single-node cluster that continues with the state of another cluster. The state comes from
  * a backup, or from a member that has permanently lost its peers.
- *
- * Fencing tokens, revisions and lease IDs are derived from log indexes, and clients, fenced resources and
- * watchers remember them. It is unknown which of them were issued after this state was saved, either by
- * the old cluster or by clusters created from other backups or survivors. The first index of the new
- * cluster is therefore derived from the clock: NEW_CLUSTER_PER_MS for every millisecond since the start of
- * 2026. Every cluster that started earlier is still below that index, provided that it appended entries at
- * a lower average rate. The highest rate measured is 46,000 per second, and only for seconds. The alert
- * CoorddRevisionsAheadOfClock reports a cluster that has outrun the clock.
- *
- * A lease ID is the index shifted left by 20 bits and must fit into 64 bits. At the first rate, that would last
- * only until 2042. From 2040 on, the index therefore rises by one for every millisecond, which lasts until 2114. */
+ * first_index.h explains the index at which it continues. */
 #ifndef COORDD_STORAGE_FORCE_NEW_CLUSTER_H
 #define COORDD_STORAGE_FORCE_NEW_CLUSTER_H
 
+#include "storage/first_index.h"
 #include "storage/state/next_state.h"
 
-#define NEW_CLUSTER_EPOCH_MS UINT64_C(1767225600000)
-#define NEW_CLUSTER_PER_MS 32
-#define NEW_CLUSTER_SLOWER_MS UINT64_C(2208988800000) /* the start of 2040 */
 /* The state's index is advanced by this much if the index derived from the clock is not above it. That
  * happens if the clock is wrong or the old cluster appended very many entries. */
 #define NEW_CLUSTER_GAP (UINT64_C(1) << 34)
-#define NEW_CLUSTER_INDEX_MAX ((UINT64_C(1) << 44) - (UINT64_C(1) << 40))
 #define NEW_CLUSTER_BEHIND_MS UINT64_C(86400000) /* how far the clock may be behind the state's time */
 
 /* Converts `next`, which holds the rows and the mark of the old cluster, and makes it the directory's
