@@ -20,6 +20,7 @@ static const char backups[] = "Backup and migration";
 
 const struct subcommand commands[] = {
     {"serve", "", "Run a node", NULL, nodes},
+    {"init", "", "Create a cluster from running nodes that have no data", init_command, nodes},
     {"sandbox", "", "Run a throw-away node whose clock tests can control", sandbox_command, nodes},
     {"version", "", "Print the version", NULL, nodes},
     {"lock", "NAME -- COMMAND", "Run a command while holding a lock", lock_command, locks},

@@ -51,6 +51,7 @@ int enqueue_command(int argc, char **argv);
 int leader_command(int argc, char **argv);
 int du_command(int argc, char **argv);
 int call_command(int argc, char **argv);
+int init_command(int argc, char **argv);
 int status_command(int argc, char **argv);
 int doctor_command(int argc, char **argv);
 int events_command(int argc, char **argv); /* client/commands/journal.c */

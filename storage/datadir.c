@@ -13,7 +13,9 @@
 #include "coord/lineage.h"
 #include "base/buffer.h"
 #include "storage/disk.h"
+#include "storage/first_index.h"
 #include "storage/log/raftlog_damage.h"
+#include "storage/quarantine.h"
 #include "storage/remedy.h"
 
 #include <errno.h>
@@ -122,10 +124,11 @@ static void note(void *context, const char *name)
     else if (strcmp(name, RESTORING) == 0)
         listing->restoring = true;
     else if (strcmp(name, "log") == 0 || is_state(name) || strcmp(name, "members") == 0 ||
-             strcmp(name, "damaged") == 0 || strcmp(name, DATADIR_REJOIN) == 0)
+             strcmp(name, "damaged") == 0)
         listing->used = true;
     else if (name[0] != '.' && strcmp(name, "lost+found") != 0 && strcmp(name, "LOCK") != 0 &&
-             strcmp(name, "ballast") != 0 && strcmp(name, NODE_ID) != 0 && strcmp(name, "snap") != 0)
+             strcmp(name, "ballast") != 0 && strcmp(name, NODE_ID) != 0 && strcmp(name, "snap") != 0 &&
+             strcmp(name, DATADIR_REJOIN) != 0 && strcmp(name, QUARANTINE) != 0)
         listing->foreign = true;
 }
 
@@ -285,21 +288,24 @@ uint64_t datadir_node(struct datadir *directory, char *error, size_t error_size)
 static bool make_log_and_state(struct datadir *directory, const struct datadir_settings *settings)
 {
     char path[PATH_SIZE];
-    const struct datadir_bootstrap *bootstrap = settings->bootstrap;
+    uint64_t joined = settings->joined;
     struct raftlog_creation creation = {
-        .identity = {bootstrap ? bootstrap->cluster : lineage_continue(settings->ancestor, random_id()),
-                     directory->node, ""},
+        .identity = {joined ? joined : lineage_continue(settings->ancestor, random_id()), directory->node,
+                     ""},
         .state_dir = FIRST_STATE,
+        .base_index = joined ? 0 : settings->first_index,
         .segment_bytes = settings->segment_bytes ? settings->segment_bytes : RAFTLOG_SEGMENT_BYTES};
     snprintf(creation.identity.name, sizeof creation.identity.name, "%s",
              settings->name ? settings->name : "n1");
     struct raft_member self = {.node = directory->node, .membership = RAFT_VOTER};
     memcpy(self.name, creation.identity.name, sizeof self.name);
-    creation.config =
-        bootstrap ? bootstrap->config : (struct raft_config){.members = {self}, .member_count = 1};
+    if (!joined) creation.config = (struct raft_config){.members = {self}, .member_count = 1};
     datadir_inside(directory, FIRST_STATE, path);
     if (state_create(path, creation.identity.cluster, creation.identity.node, directory->error,
                      directory->error_size))
+        return false;
+    if (creation.base_index &&
+        !first_index_begin_state(path, &creation, directory->error, directory->error_size))
         return false;
     datadir_inside(directory, "log", path);
     if (mkdir(path, 0700)) return refuse_system(directory, "cannot store a log", errno);
@@ -359,7 +365,7 @@ static bool look(struct datadir *directory)
     if (directory->restores) return may_be_restored_to(directory, &listing);
     if (listing.restoring)
         return refuse(directory,
-                      "%s holds an incomplete restore; run coordd restore again, or empty the directory",
+                      "%s holds an incomplete restore; run coordd restore again, or move the directory away",
                       directory->path);
     if (directory->fresh && !listing.first_start && listing.foreign)
         return refuse(directory,

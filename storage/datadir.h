@@ -8,10 +8,9 @@
  *   runs         the node's incarnations (incarnation_file.h)
  *   members, damaged, repairing, repairs
  *                the progress of a repair, and what it needs (coordd/node/cluster/repair.c)
- *   rejoin       in a fresh directory, forbids the node to start a new cluster
- *   former-members, claimed
- *                see former_members.h and foreign_peers.h in coordd/node/cluster
- *   quarantine/  the files that the last repair or rejoin has set aside (quarantine.h)
+ *   rejoin, claimed
+ *                written by version 0.10 when it emptied a member, or found it in the wrong cluster
+ *   quarantine/  the files that the last repair has set aside (quarantine.h)
  *   oversized-*  names a log entry that the next start applies to a copy of the state
  *   ballast      space reserved for recovering from a full disk (ballast.h)
  *   log/         the Raft log (raftlog.h)
@@ -27,6 +26,7 @@ struct datadir;
 
 enum { DATADIR_PATH_MAX = 399 };
 #define DATADIR_REJOIN "rejoin"
+#define DATADIR_CLAIMED "claimed"
 
 /* Locks the directory, and creates it (mode 0700, without its parents) if it does not exist. Returns NULL
  * if it is in use, is on a network file system, or does not belong to coordd. `error` then holds one line
@@ -49,17 +49,14 @@ bool datadir_fresh(const struct datadir *directory);
  * when this function returns. Returns 0 and sets `error` if the ID cannot be read or written. */
 uint64_t datadir_node(struct datadir *directory, char *error, size_t error_size);
 
-/* The cluster with which the log of a fresh directory starts. */
-struct datadir_bootstrap {
-    uint64_t cluster;
-    struct raft_config config; /* the initial members; empty if the node waits to be added */
-};
 struct datadir_settings {
     const char *name;       /* NULL selects the stored name, or "n1" in a fresh directory */
     uint64_t segment_bytes; /* for a new log; 0 selects RAFTLOG_SEGMENT_BYTES */
-    /* Used only for a fresh directory. NULL creates a single-node cluster with a random ID. */
-    const struct datadir_bootstrap *bootstrap;
-    uint64_t ancestor; /* the cluster whose lineage that random ID continues (coord/lineage.h), or 0 */
+    /* The rest is used only for a fresh directory. Its node waits to be added to the cluster with the ID `joined`. If
+     * that is 0, it becomes a cluster of one with a random ID. */
+    uint64_t joined;
+    uint64_t ancestor;    /* the cluster whose lineage that random ID continues (coord/lineage.h), or 0 */
+    uint64_t first_index; /* the index after which the log of that new cluster begins (first_index.h) */
 };
 
 struct datadir_contents {

@@ -12,7 +12,7 @@
 #ifndef COORDD_STORAGE_FIRST_INDEX_H
 #define COORDD_STORAGE_FIRST_INDEX_H
 
-#include <stdint.h>
+#include "storage/log/raftlog.h"
 
 #define NEW_CLUSTER_EPOCH_MS UINT64_C(1767225600000)
 #define NEW_CLUSTER_PER_MS 32
@@ -21,5 +21,16 @@
 
 /* Returns the index for this Unix time. It is 0 before 2026, and can exceed NEW_CLUSTER_INDEX_MAX. */
 uint64_t first_index_at(uint64_t now_ms);
+/* Returns false for an index that only a wrong clock can yield. */
+bool first_index_is_valid(uint64_t index);
+
+enum { FIRST_INDEX_TIME_SIZE = 40 };
+/* Formats a Unix time for a message about the clock. */
+void first_index_format_time(uint64_t time_ms, char text[FIRST_INDEX_TIME_SIZE]);
+
+/* Makes the empty state in `path` continue from the base of the log that is about to be created. The change is durable
+ * if the function returns true. */
+bool first_index_begin_state(const char *path, const struct raftlog_creation *log, char *error,
+                             size_t error_size);
 
 #endif

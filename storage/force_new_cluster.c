@@ -7,7 +7,6 @@
 #include "coord/store/stored.h"
 
 #include <stdio.h>
-#include <time.h>
 
 enum { CONVERTED_BYTES_MAX = 4 * 1024 * 1024 };
 
@@ -19,12 +18,9 @@ static void commit_part(void *state)
 
 static void adopt_import(struct apply *apply, uint64_t gap, uint64_t fingerprint)
 {
-    struct key lost = key_numbered(KEY_LOST, apply->index),
-               imported = key_numbered(KEY_IMPORTED, apply->index);
-    rows_set_number(apply->rows, key_slice(&lost), apply->index - gap);
+    struct key imported = key_numbered(KEY_IMPORTED, apply->index);
     rows_set_number(apply->rows, key_slice(&imported), fingerprint);
-    for (size_t p = 0; primitives[p]; p++)
-        if (primitives[p]->new_cluster) primitives[p]->new_cluster(apply, gap);
+    coord_skip_revisions(apply, gap);
     journal_add(apply,
                 &(struct journal_entry){.kind = JOURNAL_BACKUP,
                                         .path = SLICE("/cluster"),
@@ -55,21 +51,13 @@ static uint64_t first_index(uint64_t applied, uint64_t now_ms)
     return index > applied ? index : applied + NEW_CLUSTER_GAP;
 }
 
-static void format_time(uint64_t time_ms, char text[40])
-{
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm parts;
-    gmtime_r(&seconds, &parts);
-    strftime(text, 40, "%Y-%m-%dT%H:%M:%SZ", &parts);
-}
-
 static bool check_clock(const struct state_mark *mark, uint64_t index, uint64_t now_ms, char *error,
                         size_t error_size)
 {
-    char now[40], newest[40];
+    char now[FIRST_INDEX_TIME_SIZE], newest[FIRST_INDEX_TIME_SIZE];
     if (index <= NEW_CLUSTER_INDEX_MAX && mark->time_ms <= now_ms + NEW_CLUSTER_BEHIND_MS) return true;
-    format_time(now_ms, now);
-    format_time(mark->time_ms, newest);
+    first_index_format_time(now_ms, now);
+    first_index_format_time(mark->time_ms, newest);
     snprintf(error, error_size,
              "the clock of this machine shows %s, but the newest entry was written at %s; set the clock, "
              "then try again, because new fencing tokens are derived from the time",
@@ -131,5 +119,5 @@ bool is_unused_restore(const struct datadir_contents *contents, struct restore_o
                                       .index = events_last_before(state_rows(contents->state), mark.applied),
                                       .term = mark.term,
                                       .time_ms = fingerprint ? fingerprint : mark.time_ms};
-    return origin->index != 0;
+    return fingerprint || origin->index > COORD_EMPTY_REVISION;
 }

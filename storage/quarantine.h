@@ -1,4 +1,4 @@
-/* Keeps the files of the last repair or rejoin in a subdirectory of the data directory. These functions can
+/* Keeps the files of the last repair in a subdirectory of the data directory. These functions can
  * delete data, so they may be called only while the other members form a quorum, or at an operator's request. */
 #ifndef COORDD_STORAGE_QUARANTINE_H
 #define COORDD_STORAGE_QUARANTINE_H

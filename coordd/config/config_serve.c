@@ -184,7 +184,7 @@ bool config_can_serve(const struct config *config, char *error, size_t error_siz
         return REJECT("TLS needs --tls-cert and --tls-key; set both");
     if (!config_ports_check(config, error, error_size)) return false;
     if (config->observer && !config->join)
-        return REJECT("--observer requires --join, because an observer cannot bootstrap a cluster");
+        return REJECT("--observer requires --join, because an observer cannot create a cluster");
     return check_listen(config, error, error_size) && check_etcd(config, error, error_size) &&
            check_zookeeper(config, error, error_size) && check_peer_port(config, error, error_size);
 }

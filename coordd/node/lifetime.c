@@ -10,20 +10,30 @@
 
 #include <stdlib.h>
 
+/* Only a node without a peer setting creates a cluster by itself. */
+static bool open_empty(struct node *node, char *error, size_t error_size)
+{
+    if (node->cluster.addresses.has_peer_setting)
+        return bootstrap_open(node, START_JOIN, NULL, error, error_size);
+    if (!startup_allows_peers(node, error, error_size)) return false;
+    return node->settings.stays_alone || startup_clock_is_set(NULL)
+               ? startup_enter(node, 0, NULL, error, error_size)
+               : bootstrap_open(node, START_ALONE, NULL, error, error_size);
+}
+
 static bool enter_or_bootstrap(struct node *node, char *error, size_t error_size)
 {
     struct restore_origin origin;
     if (!repair_open(node, error, error_size) || !startup_identify(node, error, error_size)) return false;
-    if (datadir_fresh(node->directory) && bootstrap_wanted(&node->settings))
-        return bootstrap_open(node, NULL, error, error_size);
-    if (!startup_enter(node, NULL, &origin, error, error_size)) return false;
-    return node->raft || bootstrap_open(node, &origin, error, error_size);
+    if (datadir_fresh(node->directory)) return open_empty(node, error, error_size);
+    if (!startup_enter(node, 0, &origin, error, error_size)) return false;
+    return node->raft || bootstrap_open(node, START_RESTORED, &origin, error, error_size);
 }
 
 static bool begin_repair(struct node *node, char *error, size_t error_size)
 {
     return repair_begin(node, error, error_size) && startup_identify(node, error, error_size) &&
-           bootstrap_open(node, NULL, error, error_size);
+           bootstrap_open(node, START_REPAIR, NULL, error, error_size);
 }
 
 struct node *node_open(const struct node_settings *settings, char *error, size_t error_size)
@@ -31,7 +41,7 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
     struct node *node = startup_new(settings);
     if (startup_take_directory(node, error, error_size) &&
         (enter_or_bootstrap(node, error, error_size) || begin_repair(node, error, error_size)) &&
-        startup_open_peers(node, error, error_size))
+        startup_allows_peers(node, error, error_size) && startup_open_peers(node, error, error_size))
         return node;
     node_close(node);
     return NULL;

@@ -107,8 +107,9 @@ void view_publish(struct node *node)
     mailbox_show(node->settings.mailbox, view);
 }
 
-void view_publish_without_cluster(struct node *node)
+void view_publish_without_cluster(struct node *node, const char *why)
 {
+    node->view.unavailable = why;
     node->view.turn_ms = node->now_ms;
     node->view.member_id = node->identity.node;
     node->view.phase = node->stopped ? NODE_STOPPING : NODE_STARTING;

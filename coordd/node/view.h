@@ -5,6 +5,7 @@
 struct node;
 
 void view_publish(struct node *node);
-void view_publish_without_cluster(struct node *node);
+/* Other threads keep `why`, so it must be a constant. */
+void view_publish_without_cluster(struct node *node, const char *why);
 
 #endif

@@ -119,8 +119,7 @@ struct wire_join {
 
 struct wire_founded {
     uint64_t cluster;
-    struct slice config;    /* The current configuration (raft_config_encode). */
-    struct slice bootstrap; /* The configuration with which the log began; empty if it has been trimmed. */
+    struct slice config; /* The current configuration (raft_config_encode). */
 };
 
 struct wire_chunk {
@@ -212,18 +211,17 @@ struct wire_addresses {
     struct list members; /* struct wire_address */
 };
 
+/* A node without a cluster asks a member for its configuration. */
 struct wire_founding {
-    struct slice names; /* The names of all initial members in order, each followed by a comma. */
-    /* The node that the sender expects to bootstrap the cluster. It is empty if the sender cannot be that
-     * node itself and accepts any other. */
-    struct slice founder;
-    bool alone; /* The sender has waited long enough without being contacted by a member of a cluster. */
+    uint8_t nothing;
 };
 
 struct wire_restored {
     /* The fields of struct restore_origin; all are 0 if the data directory is empty. */
     uint64_t first_index, index, term, time_ms;
-    struct slice names; /* As in struct wire_founding; empty without --initial-cluster. */
+    /* The sorted names of the nodes that the sender would ask before it starts a cluster, including its own. Each is
+     * followed by a comma. It is empty if the sender never starts one. */
+    struct slice names;
 };
 
 struct wire_clock {

@@ -28,6 +28,8 @@ bool offline_supports_level(uint64_t level, const char *source, char error[OFFLI
  * data_dir does not exist yet, and stores that owner in *user. Otherwise *user is unchanged. Returns false
  * on failure, with the cause in `error`. */
 bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLINE_ERROR]);
+/* Prints what the other nodes need to join the new cluster. `known` is the peer address in the data, or "". */
+void offline_print_next_steps(const struct config *config, const char *known);
 /* Prints notes about the new cluster: who owns its files, which writes it lacks, its access control, and a
  * warning if the clock, which determines its first revision, may be wrong. `last` is the index of the last
  * entry taken over from the old cluster. */

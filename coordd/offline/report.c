@@ -1,6 +1,7 @@
 /* What `restore` and `recover` report about the new cluster. */
 #include "coord/access/access.h"
 #include "coord/wall_time.h"
+#include "coordd/client/address.h"
 #include "coordd/offline/offline.h"
 #include "coordd/process/clock.h"
 
@@ -39,6 +40,24 @@ static void access_report(struct rows *rows, bool is_lossless)
              "revocations,\n"
              "rotations and policy changes before clients connect.");
     puts("The admin token is not part of the data, so start the node with --admin-token-file.");
+}
+
+static const char *peer_address(const struct config *config, const char *known)
+{
+    if (config->advertise_peer) return config->advertise_peer;
+    if (config->peer_listen && !strchr("*:", *config->peer_listen) && !address_mistake(config->peer_listen))
+        return config->peer_listen;
+    return *known ? known : NULL;
+}
+
+void offline_print_next_steps(const struct config *config, const char *known)
+{
+    const char *address = peer_address(config, known);
+    printf(
+        "Stop each other member, move its data directory away, and start it again. A node whose settings do\n"
+        "not name this one waits until you give it this setting%s:\n"
+        "  join = %s\n",
+        address ? "" : ", with the peer address of this node", address ? address : "HOST:7401");
 }
 
 void offline_print_notes(struct state *state, uint64_t last, unsigned user, bool is_lossless)

@@ -32,7 +32,7 @@ static int usage(FILE *out)
         "FILE can also be a snapshot of etcd 3.4 to 3.7, with its keys, leases, users and roles.\n\n"
         "Restore the same backup on one member or on all of them, each with its own --name. Then start\n"
         "all members with their usual --initial-cluster, and they form one new cluster. Without that flag,\n"
-        "`coordd serve --data-dir DIR` starts a cluster of one, which further nodes join with --join.\n\n"
+        "the node starts a cluster of one. If it has --peer-listen, further nodes join it with --join.\n\n"
         "All data returns to its state in the backup, including counters and access tokens. Each lease\n"
         "starts with its full TTL, and new fencing tokens are higher than all earlier ones.\n\n"
         "  --data-dir DIR     Data directory to create (default: coordd-data)\n"
@@ -68,8 +68,9 @@ static bool create_cluster(struct restore *restore, const char *name)
                                      sizeof restore->error);
 }
 
-static void report(const struct restore *restore, const char *data_dir)
+static void report(const struct restore *restore, const struct config *config)
 {
+    const char *data_dir = config->data_dir;
     const struct raftlog_identity *identity = &restore->contents.found.identity;
     printf("Restored %s into %s as node %s of a new cluster of one (%016llx), which continues from revision "
            "%llu.\n"
@@ -78,6 +79,7 @@ static void report(const struct restore *restore, const char *data_dir)
            "backup or empty.\n",
            restore->file.path, data_dir, identity->name, (unsigned long long)identity->cluster,
            (unsigned long long)state_mark(restore->contents.state).applied, data_dir);
+    offline_print_next_steps(config, "");
     if (restore->is_etcd)
         restore_etcd_report(&restore->etcd);
     else
@@ -110,7 +112,7 @@ static bool run(struct restore *restore, const struct config *config)
     bool good = create_cluster(restore, config->name);
     if (restore->file.intake) snapshot_intake_end(restore->file.intake);
     if (good && datadir_restored(restore->directory, restore->error, sizeof restore->error)) {
-        report(restore, config->data_dir);
+        report(restore, config);
         report_access_gaps(restore, config);
         offline_end(restore->directory, &restore->contents);
         return true;

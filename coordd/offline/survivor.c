@@ -97,7 +97,7 @@ static bool apply_log(struct survivor *survivor, uint64_t before)
     return good;
 }
 
-struct raft_config survivor_members(const struct raftlog_found *found)
+static struct raft_config survivor_members(const struct raftlog_found *found)
 {
     struct raft_config config = found->config;
     for (size_t i = 0; i < found->entry_count; i++)

@@ -10,9 +10,6 @@ struct survivor_result {
     uint64_t cluster, last;  /* the new cluster ID; the index of the survivor's last entry */
 };
 
-/* Returns the newest configuration in the log. */
-struct raft_config survivor_members(const struct raftlog_found *found);
-
 /* On entry, `contents` holds the opened data of `directory`. On success, it holds the initial data of the
  * new cluster, which is durable. On failure, nothing has changed. `now_ms` is Unix time in milliseconds.
  * Unless `before` is 0, the entries from that index on are discarded; the state must not contain them. */

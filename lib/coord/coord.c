@@ -118,10 +118,16 @@ void coord_query(struct apply *apply, const struct operation *operation, const v
     CHECK(apply->answers.first);
 }
 
-void coord_force_new_cluster(struct apply *apply, uint64_t gap)
+void coord_skip_revisions(struct apply *apply, uint64_t gap)
 {
+    events_mark_lost(apply, apply->index - gap);
     for (size_t p = 0; primitives[p]; p++)
         if (primitives[p]->new_cluster) primitives[p]->new_cluster(apply, gap);
+}
+
+void coord_force_new_cluster(struct apply *apply, uint64_t gap)
+{
+    coord_skip_revisions(apply, gap);
     events_reset(apply, apply->index - gap);
     lease_reset_all(apply);
     journal_add(apply,

@@ -66,6 +66,13 @@ uint64_t coord_timer_ms(struct rows *rows);
  * again. */
 void coord_force_new_cluster(struct apply *apply, uint64_t gap);
 
+/* The part of that conversion which keeps the history. The `gap` revisions before apply->index count as lost, because a
+ * client can have them only from another cluster. */
+void coord_skip_revisions(struct apply *apply, uint64_t gap);
+
+/* An empty cluster skips the revisions after this one, so clients can still ask for the whole history with 0 or 1. */
+enum { COORD_EMPTY_REVISION = 1 };
+
 /* Checks every invariant of every primitive, and aborts on the first violation. */
 void coord_check(struct rows *rows, struct arena *arena);
 

@@ -155,11 +155,16 @@ void events_keep(struct apply *apply)
         history_trim_below_6(apply, kept, due * TRIM_BYTES);
 }
 
+void events_mark_lost(struct apply *apply, uint64_t last)
+{
+    struct key lost = key_numbered(KEY_LOST, apply->index);
+    rows_set_number(apply->rows, key_slice(&lost), last);
+}
+
 void events_reset(struct apply *apply, uint64_t last)
 {
     struct event_row row, newest = {0};
-    struct key lost = key_numbered(KEY_LOST, apply->index);
-    rows_set_number(apply->rows, key_slice(&lost), last);
+    events_mark_lost(apply, last);
     event_row_last(apply->rows, UINT64_MAX, &newest);
     dropped_reset(apply->rows);
     for (struct event_block oldest; event_block_oldest(apply->rows, &oldest);) {

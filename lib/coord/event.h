@@ -69,10 +69,12 @@ uint64_t events_floor(struct rows *rows);
  * old one. A watcher with an earlier revision may have seen changes that these rows lack. `last` is the
  * newest entry that the rows reflect. The caller must keep nothing else in the arena. */
 void events_reset(struct apply *apply, uint64_t last);
+/* Records that this cluster continues at apply->index from a state that ended at `last`. events_reset includes this. */
+void events_mark_lost(struct apply *apply, uint64_t last);
 /* Returns true if only an earlier cluster can have issued the revision, after the state that this cluster
  * started from was saved. */
 bool events_lost(struct rows *rows, uint64_t revision);
-/* Returns the `last` argument of the events_reset call at that index, or 0 if there was no such call. */
+/* Returns the `last` argument of the events_mark_lost call at that index, or 0 if there was no such call. */
 uint64_t events_last_before(struct rows *rows, uint64_t index);
 void events_check(struct rows *rows, struct arena *arena);
 

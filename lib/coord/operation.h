@@ -50,6 +50,8 @@ enum operation_flag {
     /* Unless its argument "key" is set, it accesses only the keys from its argument "from" up to "to". An etcd
      * user needs its right on exactly that range (access/etcd_rights.h). */
     OPERATION_KEY_RANGE = 65536,
+    /* No log entry or frame carries it, so the members of a cluster need not agree on it (level_tables). */
+    OPERATION_LOCAL = 131072,
     OPERATION_FAILS_TXN =
         512, /* A query whose failure rolls back its transaction, as that of a command does. */
 };

@@ -134,11 +134,6 @@ void raft_tick(struct raft *raft, uint64_t now_ms)
     }
 }
 
-void raft_hurry(struct raft *raft)
-{
-    raft->election_at_ms = raft->now_ms;
-}
-
 uint64_t raft_next_ms(const struct raft *raft)
 {
     if (raft->role != RAFT_LEADER) return raft->election_at_ms;

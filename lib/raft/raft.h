@@ -155,9 +155,6 @@ void raft_tick(struct raft *raft, uint64_t now_ms);
 /* Reports that this node sent nothing for this long. A leader then postpones its next check of the quorum, by
  * one election timeout at most. An entry that stalled the leader will stall the followers next. */
 void raft_stalled(struct raft *raft, uint64_t stall_ms);
-/* Makes the next tick start an election. Use it only if there is no leader that the election could
- * disrupt. */
-void raft_hurry(struct raft *raft);
 /* Reports that the process of `node` appears to have exited. If this node was following it, the function
  * returns true, and this node asks for pre-votes within one heartbeat interval instead of waiting for the
  * election timeout. A wrong report is safe: peers that still hear from that leader reject the pre-vote. */

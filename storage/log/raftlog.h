@@ -42,6 +42,7 @@ struct raftlog_creation {
     struct raft_config config;                 /* the initial members; empty if the node waits to be added */
     char state_dir[RAFTLOG_STATE_DIR_MAX + 1]; /* name of the state directory, such as "state-1" */
     uint64_t segment_bytes;                    /* a multiple of 4096 */
+    uint64_t base_index; /* If it is not 0, the log begins after this index, which is committed in term 1. */
 };
 
 /* What raftlog_open found, which is enough to start Raft. Only configuration entries have their payloads;

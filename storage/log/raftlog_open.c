@@ -501,10 +501,14 @@ int raftlog_create(const char *dir, const struct raftlog_creation *creation, cha
     CHECK(bytes >= RAFTLOG_SEGMENT_BYTES_MIN && bytes <= RAFTLOG_SEGMENT_BYTES_MAX &&
           bytes % SEGMENT_HEADER_SIZE == 0);
     CHECK(creation->identity.cluster && creation->identity.node);
+    uint64_t term = creation->base_index ? 1 : 0;
     struct segment_header header = {.number = 1,
                                     .segment_bytes = bytes,
                                     .identity = creation->identity,
                                     .frame_number = 1,
+                                    .base_index = creation->base_index,
+                                    .base_term = term,
+                                    .hard = {.term = term, .commit = creation->base_index},
                                     .config = creation->config};
     memcpy(header.state_dir, creation->state_dir, sizeof header.state_dir);
     bool there = false;

@@ -88,7 +88,7 @@ class Cluster:
         self.directory = Path(directory)
         self.flags, self.environment = list(flags), dict(environment or {})
         self.nodes, self.ports, self.peer_ports, self.paused = {}, {}, {}, set()
-        self.proxy = None
+        self.proxy, self.created = None, False
         self.secret = self.directory / "secret"
         self.secret.write_text(secret + "\n")
         self.secret.chmod(0o600)
@@ -139,7 +139,25 @@ class Cluster:
 
     def start(self, limit_s=120.0):
         self.launch()
+        if not self.created:
+            self.init(limit_s=limit_s)
         self.wait_ready(limit_s=limit_s)
+        return self
+
+    def init(self, name=None, limit_s=120.0):
+        """Does what `coordd init` does. Only the first start() calls it, so a test that loses all disks gets no new cluster."""
+        node = self.nodes[name or next(iter(self.nodes))]
+
+        def complete():
+            for each in self.nodes.values():
+                assert each.process is None or each.killed or not each.process.poll(), f"a node ended:\n{each.log_text()}"
+            return node.ask_to_create()
+
+        try:
+            until(complete, "the cluster is created", limit_s, 0.04)
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{self.logs()}") from None
+        self.created = True
         return self
 
     def running(self):

@@ -212,6 +212,18 @@ class Node:
             raise
         return self
 
+    def ask_to_create(self):
+        """Sends one request of `coordd init`, and returns whether the cluster is complete. Released versions reject it."""
+        token = self.environment.get("COORDD_ADMIN_TOKEN_FILE")
+        if "--admin-token-file" in self.flags:
+            token = self.flags[self.flags.index("--admin-token-file") + 1]
+        headers = {"Authorization": "Bearer " + (self.directory / token).read_text().split()[0]} if token else {}
+        try:
+            with Client(self.port, timeout_s=5.0) as client:
+                return client.request("POST", "/v1/cluster/init", headers=headers)[0] in (200, 404, 405)
+        except BROKEN:
+            return False
+
     def log_text(self):
         """What this run of the process has logged so far."""
         with open(self.log, "rb") as log:

@@ -19,6 +19,7 @@ var operationTable = []operation{
 	{"cluster.add", "POST", "/v1/cluster/members", false, "", false, 0},
 	{"cluster.can_stop", "GET", "/v1/cluster/can-stop", false, "", false, 0},
 	{"cluster.get", "GET", "/v1/cluster", false, "", false, 0},
+	{"cluster.init", "POST", "/v1/cluster/init", false, "", false, 0},
 	{"cluster.promote", "POST", "/v1/cluster/members/{name}/promote", false, "", false, 0},
 	{"cluster.remove", "DELETE", "/v1/cluster/members/{name}", false, "", false, 0},
 	{"cluster.transfer", "POST", "/v1/cluster/transfer", false, "", false, 0},

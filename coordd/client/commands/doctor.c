@@ -100,8 +100,9 @@ static int report(const struct cli_args *args, const struct witness *best)
         status_write(stdout, best->client, response, STATUS_ADVICE);
     if (!args->json) evidence_print(best->client, response);
     if (best->split)
-        cli_message(args, "clients of these endpoints see different data and different locks. Stop the nodes "
-                          "of the unwanted cluster, and start them with --join and empty data directories");
+        cli_message(args,
+                    "clients of these endpoints see different data and different locks. Stop the nodes "
+                    "of the unwanted cluster, move their data directories away, and start them with --join");
     return strcmp(status, "healthy") == 0 && !best->split ? EXIT_DONE : EXIT_REJECTED;
 }
 

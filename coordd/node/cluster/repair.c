@@ -2,7 +2,7 @@
  * takes the same path as a node that has lost its disk:
  *
  * 1. It creates the file `damaged`, which keeps every later start from opening the data.
- * 2. It asks the cluster to replace the member of its name with a new ID (bootstrap.c). It never bootstraps
+ * 2. It asks the cluster to replace the member of its name with a new ID (bootstrap.c). It never creates
  *    a cluster, and it changes no data while it waits.
  * 3. When a quorum of the other voters has that change, it moves the damaged files aside, creates an empty
  *    log, and renames `damaged` to `repairing`. A crash before the rename leads back to step 2.

@@ -10,11 +10,16 @@
  * 2. It deletes its copy and becomes an empty node when every other named node is connected, each is empty
  *    or holds the same backup, and one of them ranks higher. The copy with the highest first index ranks
  *    highest, because its fencing tokens are above those of the other copies. That copy is never deleted.
- * 3. It does neither until LISTEN_MS have passed without a connection to a member of any cluster. Members
- *    of the old cluster that are not named make themselves known in that time, as in bootstrap.c.
+ * 3. It does neither until PEERS_REDIAL_MS have passed without a connection to a member of any cluster. Members
+ *    of the old cluster that are not named make themselves known in that time.
  *
  * A majority of the named nodes would not be enough: two restored nodes could both count the same empty
- * one. Only the deletion is persisted, so a node that restarts simply begins again. */
+ * one. Only the deletion is persisted, so a node that restarts simply begins again.
+ *
+ * `coordd init` takes the same steps with an empty backup. Such a node has nothing to lose, so it gives way immediately
+ * to a cluster, to a real backup, and to a node with a lower name that has the same request. It counts only reports that
+ * were sent after it began. Of two nodes that name each other, the one that began later therefore never finds the
+ * other empty. */
 #ifndef COORDD_NODE_CLUSTER_RESTORED_H
 #define COORDD_NODE_CLUSTER_RESTORED_H
 
@@ -25,12 +30,15 @@
 struct node;
 struct restored;
 
-struct restored *restored_new(const struct restore_origin *origin); /* Release the result with free(). */
-/* Handles a frame or a greeting. `names` is this node's --initial-cluster, as in struct wire_founding. */
+/* `origin` is NULL for an empty backup. `quiet_ms` is the time for which the node has already listened without meeting
+ * a cluster. Release the result with free(). */
+struct restored *restored_new(const struct restore_origin *origin, uint64_t quiet_ms);
+/* Handles a frame or a greeting. `names` is as in struct wire_restored. */
 void restored_take(struct node *node, struct restored *restored, const struct peer_frame *frame,
                    const char *names);
-/* Handles a WIRE_RESTORED frame at a node with an empty data directory. */
-void restored_answer(struct node *node, const struct peer_frame *frame, const char *names);
+/* Handles a WIRE_RESTORED frame at a node with an empty data directory. Returns true if the sender wants to start a
+ * cluster. */
+bool restored_answer(struct node *node, const struct peer_frame *frame, const char *names);
 
 enum restored_step { RESTORED_WAIT, RESTORED_START, RESTORED_DISCARD };
 /* Call once in each turn, with the time for which the process has been running since the previous call. */

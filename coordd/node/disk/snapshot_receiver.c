@@ -48,7 +48,7 @@ static void pause_after_failure(struct node *node, const char *why)
     LOG(ERROR, "the snapshot cannot be received: retrying after a pause", {"why", why},
         {"pause_ms", log_number(receiver->pause_ms)},
         {"do", "enlarge the disk; if it can hold one copy of the state and the other members have a quorum, "
-               "you can instead restart this node with an empty data directory"});
+               "you can instead stop this node, move its data directory away and start it again"});
     snapshot_receiver_close(node);
     reply(node, WIRE_BAD);
 }

@@ -1,6 +1,9 @@
 // links: storage lib
 /* The id of a node: random, made once, and the same after any crash of the first start. */
 #include "storage/datadir.h"
+
+#include "coord/event.h"
+#include "storage/force_new_cluster.h"
 #include "tests/unit/storage/storage_test.h"
 
 struct fixture {
@@ -95,40 +98,36 @@ static void two_directories_have_two_ids(void **state)
     assert_true(node_of(f) != one);
 }
 
-static void the_log_begins_as_founded(void **state)
+static void a_new_cluster_begins_at_its_first_index(void **state)
 {
+    const uint64_t index = UINT64_C(1) << 40;
     struct fixture *f = *state;
-    struct datadir_bootstrap bootstrap = {.cluster = 4242};
-    take(f);
-    uint64_t node = node_of(f);
-    bootstrap.config.members[0] = (struct raft_member){.node = 11, .membership = RAFT_VOTER, .name = "a"};
-    bootstrap.config.members[1] = (struct raft_member){.node = node, .membership = RAFT_VOTER, .name = "b"};
-    bootstrap.config.member_count = 2;
-    f->settings.bootstrap = &bootstrap;
-    f->settings.name = "b";
-    assert_true(open_contents(f));
-    assert_true(f->contents.fresh && f->contents.found.identity.cluster == 4242);
-    assert_memory_equal(&f->contents.found.config, &bootstrap.config, sizeof bootstrap.config);
-    let_go(f);
-    bootstrap.cluster = 1; /* of a directory that is in use, it is not looked at */
-    bootstrap.config.member_count = 0;
-    take(f);
-    assert_true(open_contents(f));
-    assert_true(!f->contents.fresh && f->contents.found.identity.cluster == 4242);
-    assert_int_equal(f->contents.found.config.member_count, 2);
+    struct restore_origin origin;
+    for (uint64_t start = 0; start < 2; start++) {
+        f->settings.first_index = index + start; /* Only a fresh directory uses it. */
+        take(f);
+        assert_true(open_contents(f));
+        struct rows *rows = state_rows(f->contents.state);
+        assert_true(f->contents.found.base_index == index && state_mark(f->contents.state).applied == index);
+        assert_int_equal(f->contents.found.config.member_count, 1);
+        assert_true(!events_lost(rows, 1) && events_lost(rows, 2) && !events_lost(rows, index));
+        assert_false(is_unused_restore(&f->contents, &origin));
+        let_go(f);
+    }
 }
 
 static void who_waits_to_be_added_has_no_members(void **state)
 {
     struct fixture *f = *state;
-    struct datadir_bootstrap bootstrap = {.cluster = 4242};
-    f->settings.bootstrap = &bootstrap;
+    f->settings.joined = 4242;
+    f->settings.first_index = 1000;
     take(f);
     assert_true(open_contents(f));
     let_go(f);
     take(f);
     assert_true(open_contents(f));
     assert_int_equal(f->contents.found.config.member_count, 0);
+    assert_true(f->contents.found.identity.cluster == 4242 && f->contents.found.base_index == 0);
 }
 
 static void a_damaged_id_is_refused(void **state)
@@ -301,7 +300,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_fresh_directory_has_an_id_before_it_has_a_log, set_up, tear_down),
         cmocka_unit_test_setup_teardown(two_directories_have_two_ids, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_log_begins_as_founded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_cluster_begins_at_its_first_index, set_up, tear_down),
         cmocka_unit_test_setup_teardown(who_waits_to_be_added_has_no_members, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_damaged_id_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(what_is_left_of_an_id_beside_a_log_goes, set_up, tear_down),

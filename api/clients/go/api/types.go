@@ -282,6 +282,15 @@ type Cluster struct {
 	Warning         string           `json:"warning,omitempty"`
 }
 
+type ClusterInitArgs struct{}
+
+type ClusterInitialized struct {
+	ClusterID string `json:"cluster_id"`
+	Created   bool   `json:"created"`
+	Voters    int64  `json:"voters"`
+	Warning   string `json:"warning,omitempty"`
+}
+
 type ClusterPromoteArgs struct {
 	Name string `json:"name"`
 	ID   string `json:"id,omitempty"`
@@ -3583,6 +3592,14 @@ func (ClusterGetArgs) OperationName() string {
 
 func (ClusterGetArgs) NewResult() *Cluster {
 	return new(Cluster)
+}
+
+func (ClusterInitArgs) OperationName() string {
+	return "cluster.init"
+}
+
+func (ClusterInitArgs) NewResult() *ClusterInitialized {
+	return new(ClusterInitialized)
 }
 
 func (ClusterPromoteArgs) OperationName() string {

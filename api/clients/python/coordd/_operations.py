@@ -20,6 +20,7 @@ OPERATIONS: dict[str, tuple[str, str, bool, str, bool, int, dict[str, Any]]] = {
     'cluster.add': ('POST', '/v1/cluster/members', False, '', False, 0, {}),
     'cluster.can_stop': ('GET', '/v1/cluster/can-stop', False, '', False, 0, {}),
     'cluster.get': ('GET', '/v1/cluster', False, '', False, 0, {}),
+    'cluster.init': ('POST', '/v1/cluster/init', False, '', False, 0, {}),
     'cluster.promote': ('POST', '/v1/cluster/members/{name}/promote', False, '', False, 0, {}),
     'cluster.remove': ('DELETE', '/v1/cluster/members/{name}', False, '', False, 0, {}),
     'cluster.transfer': ('POST', '/v1/cluster/transfer', False, '', False, 0, {}),

@@ -18,6 +18,7 @@ export const OPERATIONS = new Map<string, Operation>([
   ["cluster.add", { method: "POST", path: "/v1/cluster/members" }],
   ["cluster.can_stop", { method: "GET", path: "/v1/cluster/can-stop" }],
   ["cluster.get", { method: "GET", path: "/v1/cluster" }],
+  ["cluster.init", { method: "POST", path: "/v1/cluster/init" }],
   ["cluster.promote", { method: "POST", path: "/v1/cluster/members/{name}/promote" }],
   ["cluster.remove", { method: "DELETE", path: "/v1/cluster/members/{name}" }],
   ["cluster.transfer", { method: "POST", path: "/v1/cluster/transfer" }],

@@ -15,14 +15,14 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                               "Delete data or enlarge the disks. `coordd du` shows what uses the space. "
                               "Reads, renewals, releases and deletes need no space."},
     /* A node rejects requests, because the peers in its `--initial-cluster` or `--join` belong to another
-     * cluster, or because another cluster claims it as a member. */
+     * cluster. */
     [FINDING_CLUSTER_SPLIT] = {"cluster_split", "critical",
-                               "Choose the cluster to keep. Stop the nodes of the other one, run `coordd "
-                               "recover --rejoin` on them, and start them again."},
+                               "Choose the cluster to keep. Stop the nodes of the other one, move their data "
+                               "directories away, and start them again."},
     /* A cluster member does not respond. If it is a voter, the cluster tolerates one failure fewer. */
     [FINDING_MEMBER_DOWN] = {"member_down", "warning",
                              "Check the node's log and its network, and start it again. If its disk is lost, "
-                             "start it with an empty data directory."},
+                             "first move whatever remains of its data directory away."},
     /* One member's disk is full, or the memory map of its state cannot grow. */
     [FINDING_DISK_FULL] = {"disk_full", "warning",
                            "Enlarge the disk or delete data. If the disk has free space, raise the node's "
@@ -184,11 +184,6 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_SECRET_ROTATING] =
         {"secret_rotating", "info",
          "No action is needed. To reject the old value immediately, send SIGHUP to the node."},
-    /* A member's `--initial-cluster` lacks members that have the data. If the listed nodes lose their disks, they can
-     * start a second, empty cluster. */
-    [FINDING_BOOTSTRAP_RISK] =
-        {"bootstrap_risk", "info",
-         "Put that line into the member's settings, and restart the members one at a time."},
     /* New features are turned off, because some members run an older version or have `--max-level` set. */
     [FINDING_LEVEL_HELD] = {"level_held", "info",
                             "To finish the upgrade, upgrade these members or lift their --max-level. You "

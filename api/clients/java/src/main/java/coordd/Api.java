@@ -357,6 +357,21 @@ public final class Api {
             @JsonName("last_backup") String lastBackup,
             String warning) {}
 
+    /** The operation {@code cluster.init}. */
+    public static ClusterInitArgs clusterInit() { return new ClusterInitArgs(); }
+
+    public static final class ClusterInitArgs extends Arguments<ClusterInitArgs> implements Operation<ClusterInitialized> {
+        private ClusterInitArgs() {}
+        @Override public String operationName() { return "cluster.init"; }
+        @Override public Class<ClusterInitialized> resultType() { return ClusterInitialized.class; }
+    }
+
+    public record ClusterInitialized(
+            @JsonName("cluster_id") String clusterId,
+            boolean created,
+            long voters,
+            String warning) {}
+
     /** The operation {@code cluster.promote}. */
     public static ClusterPromoteArgs clusterPromote(String name) { return new ClusterPromoteArgs().with("name", name); }
 

@@ -20,6 +20,7 @@ final class Routes {
         new Route("cluster.add", "POST", "/v1/cluster/members", false, "", false, 0),
         new Route("cluster.can_stop", "GET", "/v1/cluster/can-stop", false, "", false, 0),
         new Route("cluster.get", "GET", "/v1/cluster", false, "", false, 0),
+        new Route("cluster.init", "POST", "/v1/cluster/init", false, "", false, 0),
         new Route("cluster.promote", "POST", "/v1/cluster/members/{name}/promote", false, "", false, 0),
         new Route("cluster.remove", "DELETE", "/v1/cluster/members/{name}", false, "", false, 0),
         new Route("cluster.transfer", "POST", "/v1/cluster/transfer", false, "", false, 0),
