@@ -29,7 +29,7 @@ def pytest_runtest_makereport():
 class Spares:
     """Gives each test a new cluster that was launched during the preceding tests.
 
-    The founders of a cluster idle for two seconds before they bootstrap it, which is longer than most tests take.
+    A node listens for two seconds before it creates a cluster, which is longer than most tests take.
     """
 
     LOOKAHEAD = 3  # the number of upcoming tests that get their cluster in advance

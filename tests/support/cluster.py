@@ -300,7 +300,9 @@ class Cluster:
 
     def __enter__(self):
         try:
-            return self if any(node.process for node in self.nodes.values()) else self.start()
+            if not any(node.process for node in self.nodes.values()):
+                return self.start()
+            return self if self.created else self.init()
         except BaseException:
             self.close()
             raise

@@ -15,6 +15,7 @@ import re
 import select
 import shlex
 import signal
+import ssl
 import subprocess
 import time
 import uuid
@@ -24,6 +25,8 @@ from tests.support import rejections
 
 TOP = Path(__file__).resolve().parents[2]
 READY = re.compile(r'(?:fact=ready\b.*\blisten=|"fact":"ready".*"listen":")[^" ]*:(\d+)')
+LISTENING = re.compile(r'(?:fact="listening:.*\blisten=|"fact":"listening:.*"listen":")[^" ]*:(\d+)')
+WAITING = "this node belongs to no cluster yet"
 COMPLAINTS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "WARNING: ThreadSanitizer", "runtime error:")
 BROKEN = (OSError, http.client.HTTPException, json.JSONDecodeError)  # what a client sees of a node that dies or hangs
 REPORT_LINES = 60  # how much of the end of a log a failure report shows
@@ -167,6 +170,7 @@ class Node:
         self.port = 0
         self.log_start = 0
         self.killed = False
+        self.has_started = False
 
     @property
     def pid(self):
@@ -196,33 +200,56 @@ class Node:
         return f"node {self.directory}", describe_process(self.process, self.log, environment, self.killed)
 
     def start(self, limit_s=120.0):
-        """Starts it and waits for the log line `ready`."""
+        """Starts it and waits for the log line `ready`. A node with a peer setting gets `coordd init` at its first start."""
         self.launch()
 
         def ready():
-            match = READY.search(self.log_text())
-            if not match and self.process.poll() is not None:
+            log = self.log_text()
+            if match := READY.search(log):
+                self.port = int(match.group(1))
+                return True
+            if self.process.poll() is not None:
                 raise AssertionError(f"ended with {self.process.returncode} before it was ready:\n{self.log_text()}")
-            return match
+            if self.has_started or WAITING not in log or not (match := LISTENING.search(log)):
+                return False
+            self.port = int(match.group(1))
+            return until(self.ask_to_create, "the cluster is created", limit_s, 0.04)
 
         try:
-            self.port = int(until(ready, "the node is ready", limit_s).group(1))
+            until(ready, "the node is ready", limit_s)
         except AssertionError:
             self.kill9()
             raise
+        self.has_started = True
         return self
 
+    def setting(self, name):
+        """Returns the value from the flags, the environment or the settings file, or None."""
+        words = [word for flag in map(str, self.flags) for word in (flag.split("=", 1) if flag.startswith("--") else [flag])]
+        values = [value for flag, value in zip(words, words[1:]) if flag == f"--{name}"]
+        value = values[-1] if values else self.environment.get("COORDD_" + name.upper().replace("-", "_"))
+        if value or name == "config" or not (file := self.setting("config")):
+            return value
+        match = re.search(rf"(?m)^{name} *= *(.*\S)", (self.directory / file).read_text())
+        return match and match[1]
+
     def ask_to_create(self):
-        """Sends one request of `coordd init`, and returns whether the cluster is complete. Released versions reject it."""
-        token = self.environment.get("COORDD_ADMIN_TOKEN_FILE")
-        if "--admin-token-file" in self.flags:
-            token = self.flags[self.flags.index("--admin-token-file") + 1]
-        headers = {"Authorization": "Bearer " + (self.directory / token).read_text().split()[0]} if token else {}
+        """Sends one request of `coordd init`, and returns whether the cluster is complete. Releases before 0.11 need none."""
+        token = self.setting("admin-token-file")
+        headers = {"Authorization": "Bearer " + (self.directory / token).read_text("utf-8-sig").strip()} if token else {}
+        addresses = (self.setting("listen") or "").split(",")
+        address = next((each for each in addresses if each.endswith(f":{self.port}")), addresses[-1])
         try:
             with Client(self.port, timeout_s=5.0) as client:
-                return client.request("POST", "/v1/cluster/init", headers=headers)[0] in (200, 404, 405)
+                if self.setting("tls-cert") and not address.startswith("http://"):
+                    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # No setting of a node names the CA of its certificate.
+                    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+                    client.connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=5.0, context=context)
+                status, _, answer = client.request("POST", "/v1/cluster/init", headers=headers)
         except BROKEN:
             return False
+        assert status in (200, 404, 405, 503, 504), answer
+        return status < 500
 
     def log_text(self):
         """What this run of the process has logged so far."""
