@@ -2,7 +2,7 @@
 file(GLOB sim_sources CONFIGURE_DEPENDS *.c */*.c)
 file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/coordd/node/*.c ${CMAKE_SOURCE_DIR}/coordd/node/*/*.c
   ${CMAKE_SOURCE_DIR}/coordd/watch/*.c)
-set(kept_sources force_new_cluster incarnation_file
+set(kept_sources first_index force_new_cluster incarnation_file
   log/flush_mark log/frame log/raftlog log/raftlog_damage log/raftlog_measure log/raftlog_open log/raftlog_tail log/segment
   snapshot/backup snapshot/snapshot snapshot/snapshot_chunk snapshot/snapshot_intake snapshot/snapshot_source snapshot/snapshot_stream snapshot/spool
   state/ballast state/next_state state/state_copy)

@@ -11,6 +11,7 @@
  * --availability and --links run the checker in availability/. A batch that checks the operations or the marks includes one
  * such run and one membership script for every five seeds. */
 #include "tests/sim/availability/availability.h"
+#include "tests/sim/clients/init_commands.h"
 #include "tests/sim/clients/largest.h"
 #include "tests/sim/clients/membership.h"
 #include "tests/sim/judges/believers.h"
@@ -37,6 +38,7 @@
 #include <unistd.h>
 
 enum {
+    SPARED_MS = 10000,
     SAFETY_MS = 30000,
     CALM_MS = 40000,
     SWEEP_MS = 60000,
@@ -90,7 +92,7 @@ uint64_t draw(uint64_t below)
 
 bool chance(unsigned of_10000)
 {
-    return of_10000 && !world.calm && draw(10000) < of_10000;
+    return of_10000 && !world.calm && !world.is_spared && draw(10000) < of_10000;
 }
 
 void mark(enum mark which)
@@ -199,22 +201,22 @@ static void refused(struct sim_node *sim, const char *error)
 /* As somebody writes it who knows where all are now; those who started before have it as it was then. */
 static void write_command_line(struct sim_node *sim)
 {
-    size_t size = 0, first = draw(world.founders);
+    size_t size = 0, first = draw(world.initial_count);
     const struct sim_node *other = &nodes[1 + (sim->number + draw(world.node_count - 1)) % world.node_count];
     for (size_t n = 1; n <= world.node_count && !other->present; n++)
         if (n != sim->number) other = &nodes[n];
-    for (size_t i = 0; i < world.founders; i++) {
-        const struct sim_node *founder = &nodes[1 + (first + i) % world.founders];
-        size += (size_t)snprintf(sim->founders + size, sizeof sim->founders - size, "%s%s=%s", i ? "," : "",
-                                 founder->name, founder->address);
+    for (size_t i = 0; i < world.initial_count; i++) {
+        const struct sim_node *listed = &nodes[1 + (first + i) % world.initial_count];
+        size += (size_t)snprintf(sim->initial_cluster + size, sizeof sim->initial_cluster - size, "%s%s=%s",
+                                 i ? "," : "", listed->name, listed->address);
     }
     memcpy(sim->join, other->address, sizeof sim->join);
 }
 
-/* Who was not there at the founding stands in nobody's command line. */
+/* Only listed nodes move, because no command line names the others. A first start uses the listed address. */
 static void move(struct sim_node *sim)
 {
-    if (!world.faults.moves || sim->joins || world.calm || draw(2)) return;
+    if (!world.faults.moves || sim->joins || !sim->process || world.calm || draw(2)) return;
     snprintf(sim->address, sizeof sim->address, "n%u:%u", sim->number, 7401 + ++sim->moves);
     sim_trace("-- %s is at %s", sim->name, sim->address);
 }
@@ -233,7 +235,7 @@ static void start(struct sim_node *sim)
     settings.observer = sim->observes;
     settings.log_keep_bytes = world.faults.log_keep_bytes;
     settings.mailbox = (struct mailbox *)sim;
-    settings.initial_cluster = sim->joins ? NULL : sim->founders;
+    settings.initial_cluster = sim->joins ? NULL : sim->initial_cluster;
     settings.join = sim->joins ? sim->join : NULL;
     sim_current = sim;
     sim->lag_ms = 0;
@@ -343,8 +345,9 @@ void sim_step_until(uint64_t limit_ms)
 {
     uint64_t next_ms = lesser(limit_ms, nodes_next_ms());
     uint64_t others[] = {network_next_ms(), world.script ? connections_next_ms() : clients_next_ms(),
-                         world.calm ? UINT64_MAX : world.fault_at_ms};
-    for (size_t i = 0; i < 3; i++)
+                         init_commands_next_ms(),
+                         world.calm || world.is_spared ? UINT64_MAX : world.fault_at_ms};
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (others[i] < next_ms) next_ms = others[i];
     if (next_ms == UINT64_MAX) sim_fail("nothing happens any more");
     if (next_ms > world.now_ms) world.now_ms = next_ms;
@@ -353,9 +356,10 @@ void sim_step_until(uint64_t limit_ms)
         connections_step();
     else
         clients_step();
+    init_commands_step();
     nodes_step();
     believers_step();
-    if (!world.calm && world.now_ms >= world.fault_at_ms) faults_one();
+    if (!world.calm && !world.is_spared && world.now_ms >= world.fault_at_ms) faults_one();
 }
 
 void sim_step(void)
@@ -426,6 +430,7 @@ static void live_on(void)
     for (uint64_t limit_ms = world.now_ms + 20000; clients_succeeded() == before; sim_step())
         if (world.now_ms >= limit_ms) sim_fail("no request succeeds in the calm");
     sweep();
+    init_commands_end();
     clients_stop();
     uint64_t limit_ms = world.now_ms + CALM_MS;
     while (world.now_ms < limit_ms && (judge_leases() || !clients_idle() || !settled() || !readers_arrived()))
@@ -446,7 +451,7 @@ void sim_open_nodes(void)
         snprintf(sim->name, sizeof sim->name, "n%u", n);
         snprintf(sim->address, sizeof sim->address, "n%u:7401", n);
         snprintf(sim->data_dir, sizeof sim->data_dir, "d%u", n);
-        sim->present = n <= world.founders;
+        sim->present = n <= world.initial_count;
         sim->joins = !sim->present;
         sim->rate_ppm = world.faults.wild_clocks ? draw(50000) : world.faults.drift ? draw(10000) : 0;
         sim->up_at_ms = draw(500);
@@ -459,10 +464,11 @@ static void run_script(void)
 {
     world.faults = (struct faults){.in_order = true, .log_keep_bytes = RAFTLOG_SEGMENT_BYTES_MIN};
     world.calm = true;
-    world.founders = world.node_count = 3;
+    world.initial_count = world.node_count = 3;
     world.rise_ms = UINT64_MAX;
     sim_open_nodes();
     judge_open();
+    init_commands_open();
     if (strcmp(world.script, "--handoffs") == 0)
         handoffs_run();
     else if (strcmp(world.script, "--membership") == 0)
@@ -476,15 +482,19 @@ static void live(void)
     static const size_t sizes[] = {3, 3, 2, 5, 5, 1, 4, 7};
     if (world.seed % 11 % 3 == 2) thresholds = thresholds_drawn(world.seed);
     faults_draw();
-    world.founders = sizes[draw(8)];
-    world.node_count = world.founders + (world.faults.changes && world.founders < 7);
+    world.initial_count = sizes[draw(8)];
+    world.node_count = world.initial_count + (world.faults.changes && world.initial_count < 7);
     world.client_count = 3 + draw(CLIENTS_MAX - 2);
     world.rise_ms = faults_rise_ms();
     sim_open_nodes();
     world.counts[FAULT_WILD_CLOCKS] += world.faults.wild_clocks;
-    world.fault_at_ms = 3000 + draw(3000);
+    faults_begin();
     judge_open();
     clients_open();
+    old_release_open();
+    init_commands_open();
+    while (world.is_spared && !init_commands_succeeded() && world.now_ms < SPARED_MS) sim_step();
+    world.is_spared = false;
     if (old_release_run() && anew_lived()) return;
     run_until(SAFETY_MS);
     if (!anew_lived()) live_on();

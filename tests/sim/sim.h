@@ -48,6 +48,7 @@ struct world {
     uint64_t seed, random, now_ms;
     struct faults faults;
     bool calm;                /* the liveness phase: no faults any more */
+    bool is_spared;           /* The faults wait until the cluster is complete. */
     bool sweeping;            /* its end: clients finish what is left in the task queues */
     uint64_t answers_from_ms; /* what is asked from then on must be answered */
     uint64_t rise_ms;         /* Until then, the nodes support only LEVEL_FLOOR. */
@@ -55,7 +56,8 @@ struct world {
     uint64_t removed_ms;      /* when a removal was last asked for */
     bool disk_lost;           /* or went back in time */
     uint64_t back_id;         /* of whose disk did; 0: none */
-    size_t founders, node_count, client_count;
+    size_t initial_count;     /* The first nodes, which --initial-cluster lists. */
+    size_t node_count, client_count;
     uint64_t fault_at_ms;
     uint64_t acked; /* newest revision that a client was told */
     bool verbose, digests;
@@ -98,7 +100,7 @@ enum fault_kind {
 };
 extern const char *const fault_names[FAULT_KINDS];
 
-#define SIM_EPOCH_MS UINT64_C(1700000000000) /* The true wall-clock time at which a run begins. */
+#define SIM_EPOCH_MS UINT64_C(1800000000000) /* The true wall-clock time at which a run begins. */
 
 /* --- marks: situations that a campaign must have seen --- */
 
@@ -143,7 +145,12 @@ extern const char *const fault_names[FAULT_KINDS];
     X(DISK_REPLACED)                                                                                         \
     X(ADDRESS_CHANGED)                                                                                       \
     X(RESTARTED)                                                                                             \
-    X(CLUSTER_FOUNDED)                                                                                       \
+    X(CLUSTER_CREATED)                                                                                       \
+    X(INIT_FOUND_CLUSTER)                                                                                    \
+    X(INIT_CONTESTED)                                                                                        \
+    X(INIT_AT_EMPTIED_MEMBER)                                                                                \
+    X(UNINVITED_DIAL_REJECTED)                                                                               \
+    X(RECREATED_EMPTY)                                                                                       \
     X(ANSWER_ASKED_FOR_LEASE)                                                                                \
     X(PULSE_DONE)                                                                                            \
     X(CHANGE_UNDONE)                                                                                         \
@@ -318,7 +325,7 @@ struct sim_image { /* a state's directory */
 struct sim_node {
     unsigned number;
     bool present;     /* it is to run: restarted when it ends */
-    bool joins;       /* it was not there at the bootstrap */
+    bool joins;       /* It has --join instead of --initial-cluster. */
     bool observes;    /* It joins as an observer. */
     bool went_back;   /* its disk is as it was a while ago */
     bool rotten;      /* Its data was damaged, and it has not recovered yet. */
@@ -342,8 +349,8 @@ struct sim_node {
     bool took_input, eio;
     jmp_buf death;
     char name[16], address[ADDRESS_SIZE], data_dir[16];
-    char founders[400], join[ADDRESS_SIZE]; /* of its command line */
-    unsigned moves;                         /* how often it has had another address */
+    char initial_cluster[400], join[ADDRESS_SIZE]; /* of its command line */
+    unsigned moves;                                /* how often it has had another address */
     /* mailbox */
     CHAIN(, taken_call) unanswered; /* the calls that the node has not responded to (judges/judge_calls.h) */
     struct call_chain calls;
@@ -351,6 +358,7 @@ struct sim_node {
     /* peers */
     struct peers_identity identity;
     uint64_t process;
+    unsigned identities; /* How often peers_identify has closed all of its connections. */
     struct {
         uint64_t node; /* 0: whoever is there */
         char address[ADDRESS_SIZE];
@@ -390,7 +398,8 @@ void sim_forget_member(struct sim_node *sim); /* Its ID and its data will never 
 
 /* --- faults.c --- */
 
-void faults_draw(void); /* which ones this life has */
+void faults_draw(void);  /* which ones this life has */
+void faults_begin(void); /* Schedules the first fault, and decides whether it waits for the cluster. */
 uint64_t faults_rise_ms(void);
 void faults_one(void);
 void faults_hunt(struct sim_node *leader);
@@ -416,6 +425,8 @@ void store_wake(struct sim_node *sim);
 /* Ends the stall of any commit in progress, which would otherwise outlast the faults. */
 void store_calm_down(struct sim_node *sim);
 void store_crash(struct sim_node *sim);
+/* Writes the log and the empty state of the current node. */
+bool store_create(struct raftlog_creation *creation, char *error, size_t error_size);
 void store_wipe(struct sim_node *sim);
 void store_copy(const struct sim_image from[STATES_MAX], struct sim_image to[STATES_MAX]);
 void mailbox_crash(struct sim_node *sim);
@@ -428,7 +439,8 @@ void past_put_back(void);              /* while that node is down */
 
 /* --- anew.c --- */
 
-bool anew_lived(void);                     /* true in a process of its own, whose life is over now */
+bool anew_lived(void); /* true in a process of its own, whose life is over now */
+bool anew_has_begun(void);
 bool anew_takes(const struct call *calls); /* answers; false: they are for the usual clients */
 
 /* --- changes.c --- */
@@ -531,6 +543,9 @@ void witness_said(const struct sim_node *from, struct slice body);              
 void witness_applied(const struct sim_node *sim, const struct raft_entry *entry); /* the first of its index */
 
 void judge_open(void);
+void judge_begin_at(
+    uint64_t index);        /* The cluster has been created, and its log continues after this index. */
+uint64_t judge_first(void); /* That index. */
 void judge_node(struct sim_node *sim);    /* after each of its turns */
 void judge_applied(struct sim_node *sim); /* before its answers leave: it may die later in the turn */
 void judge_told(uint64_t number, const struct call *call, uint64_t acked_before);
@@ -542,7 +557,8 @@ void judge_unchanged(const struct call *call, uint64_t since);
 void judge_denied(uint64_t number); /* "nothing was changed" */
 void judge_end(void);
 uint64_t judge_last(void);
-size_t judge_leases(void); /* of clients, that are there now */
+uint64_t judge_draw_revision(void); /* One that a client can know. */
+size_t judge_leases(void);          /* of clients, that are there now */
 
 /* --- judge_queue.c --- */
 

@@ -4,6 +4,7 @@
 
 #include "base/min_max.h"
 #include "coord/event.h"
+#include "tests/sim/clients/init_commands.h"
 
 #include <stdio.h>
 
@@ -53,7 +54,7 @@ static void choose_scenario(void)
     uint64_t round = (world.seed - 1) / scenario_count;
     scenario = &scenarios[(world.seed - 1) % scenario_count];
     hits_leader = round % 2;
-    world.founders = world.node_count = round % 3 == 2 ? VOTERS_MAX : 3;
+    world.initial_count = world.node_count = round % 3 == 2 ? VOTERS_MAX : 3;
     const char *victim = hits_leader ? "leader" : "follower";
     snprintf(name, sizeof name, "%s, %s of %zu", scenario->name, scenario->hits_all ? "all" : victim,
              world.node_count);
@@ -72,6 +73,7 @@ void availability_start_cluster(bool writes_much, bool needs_data)
     world.fault_at_ms = UINT64_MAX;
     sim_open_nodes();
     judge_open();
+    init_commands_open();
     await_cluster();
 
     open_actor(&admin);

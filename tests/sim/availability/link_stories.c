@@ -232,7 +232,7 @@ void link_stories_run(void)
 {
     static char name[80];
     size_t story = (world.seed - 1) % STORIES;
-    world.founders = world.node_count = (world.seed - 1) / STORIES % 3 == 2 ? VOTERS_MAX : 3;
+    world.initial_count = world.node_count = (world.seed - 1) / STORIES % 3 == 2 ? VOTERS_MAX : 3;
     snprintf(name, sizeof name, "%s, %zu nodes", stories[story].name, world.node_count);
     world.scenario = name;
     availability_start_cluster(true, false);

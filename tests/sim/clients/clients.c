@@ -167,7 +167,7 @@ static void operate(struct client *client)
     } else if (dice < 40) {
         snprintf(line, sizeof line, "node=%s", subject->name);
         question(client, make_call("cluster.can_stop", line));
-    } else if (world.calm) {
+    } else if (world.calm || world.is_spared) {
         return; /* a new leader would put right what is to show now */
     } else if (dice < 65) {
         snprintf(line, sizeof line, "to=%s", subject->name);

@@ -282,7 +282,7 @@ static void draw_manner(struct call *call)
     }
     if (!call->request.operation->object || draw(3)) return;
     call->request.since_given = true;
-    call->request.since = draw(3) ? world.acked : draw(world.acked + 1);
+    call->request.since = draw(3) ? world.acked : judge_draw_revision();
     call->request.wait_ms = draw(4) ? 300 + draw(WAIT_MS) : 0;
 }
 
@@ -329,7 +329,7 @@ struct call *generator_call_to(const struct memory *memory, const struct operati
                                       .knows = knows,
                                       .inner = draw_part,
                                       .fits = fits,
-                                      .time_ms = 1700000000000 + world.now_ms,
+                                      .time_ms = SIM_EPOCH_MS + world.now_ms,
                                       .arena = &call->arena},
                           .memory = memory,
                           .operation = operation};

@@ -151,7 +151,7 @@ static void think_again(struct reader *reader)
     if (!reader->wants) return;
     reader->wants->request.operation->watch(&reader->arena, reader->wants->request.args, &reader->request);
     reader->begun = reader == readers || (!reader->request.initial && draw(2));
-    reader->last = reader == readers ? 0 : draw(world.acked + 1);
+    reader->last = reader == readers ? 0 : judge_draw_revision();
 }
 
 static void open_stream(struct reader *reader)

@@ -2,6 +2,7 @@
 #include "tests/sim/clients/script.h"
 
 #include "coord/level.h"
+#include "tests/sim/clients/init_commands.h"
 #include "tests/sim/world/schemes.h"
 
 #include <stdarg.h>
@@ -79,7 +80,7 @@ struct sim_node *node_at(size_t place)
 
 static bool is_ready(void)
 {
-    bool ready = leader() && level_of(judge_rows()) == schemes_level(&nodes[1]);
+    bool ready = init_commands_succeeded() && leader() && level_of(judge_rows()) == schemes_level(&nodes[1]);
     for (size_t n = 1; n <= world.node_count; n++)
         ready &= nodes[n].node && nodes[n].node->request.session.id;
     return ready;

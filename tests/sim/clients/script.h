@@ -24,7 +24,7 @@ void run_for(uint64_t duration_ms);
 struct sim_node *leader(void);
 /* Place 0 is the leader, and the other places are the followers. */
 struct sim_node *node_at(size_t place);
-/* Waits for a leader, the sessions of all nodes, and the level that the nodes support. */
+/* Waits for `coordd init`, a leader, the sessions of all nodes, and the level that the nodes support. */
 void await_cluster(void);
 
 #endif

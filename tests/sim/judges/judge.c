@@ -7,6 +7,7 @@
  * one that the log gives, at an index that lies after all that was acknowledged before the request. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "coord/lease/lease_dormant.h"
 #include "coord/event.h"
 #include "coord/issuer/issuer.h"
@@ -42,8 +43,8 @@ struct given { /* what the log answers to a request */
 static struct {
     struct rows *rows;
     struct arena arena;
-    struct seen_entry *entries; /* by index - 1 */
-    uint64_t count, capacity, time_ms;
+    struct seen_entry *entries; /* by index - first; the first has only the initial state */
+    uint64_t first, last, capacity, time_ms;
     struct map requests; /* index of the entry -> number of the request */
     struct map executed; /* number -> struct given */
     struct map denied;   /* numbers of which it was said that nothing was changed */
@@ -57,7 +58,23 @@ void judge_open(void)
 
 uint64_t judge_last(void)
 {
-    return judge.count;
+    return judge.last;
+}
+
+uint64_t judge_first(void)
+{
+    return judge.first;
+}
+
+uint64_t judge_draw_revision(void)
+{
+    return world.acked ? judge.first + draw(world.acked - judge.first + 1) : 0;
+}
+
+static struct seen_entry *seen_at(uint64_t index)
+{
+    CHECK(index >= judge.first && index <= judge.last);
+    return &judge.entries[index - judge.first];
 }
 
 size_t judge_leases(void)
@@ -88,7 +105,7 @@ const struct answer *judge_ask(const char *name, const char *line)
     void *args = arena_alloc(&judge.arena, operation->args->size);
     struct setting setting = {operation->args, args, &judge.arena, 0, {0}};
     make_args(&setting, line);
-    apply_begin(&apply, judge.rows, &judge.arena, judge.count, 0, judge.time_ms);
+    apply_begin(&apply, judge.rows, &judge.arena, judge.last, 0, judge.time_ms);
     coord_query(&apply, operation, args);
     return apply.answers.first;
 }
@@ -266,13 +283,26 @@ static void apply_entry(const struct raft_entry *entry, struct seen_entry *seen)
     }
 }
 
-static struct seen_entry *add_entry(void)
+static void add_entry(uint64_t index, struct seen_entry seen)
 {
-    if (judge.count == judge.capacity) {
+    if (index - judge.first == judge.capacity) {
         judge.capacity = judge.capacity ? judge.capacity * 2 : 1024;
         judge.entries = memory_resize(judge.entries, judge.capacity * sizeof *judge.entries);
     }
-    return &judge.entries[judge.count++];
+    judge.last = index;
+    *seen_at(index) = seen;
+}
+
+void judge_begin_at(uint64_t index)
+{
+    struct apply apply;
+    apply_begin(&apply, judge.rows, &judge.arena, index, 1, 0);
+    if (index) coord_skip_revisions(&apply, index - COORD_EMPTY_REVISION);
+    struct seen_entry seen = {.term = 1, .digest = rows_digest(judge.rows)};
+    look_at_locks(index, seen.term, &seen);
+    arena_reset(&judge.arena);
+    judge.first = index;
+    add_entry(index, seen);
 }
 
 static void judge_entry(struct sim_node *sim, uint64_t index)
@@ -284,12 +314,12 @@ static void judge_entry(struct sim_node *sim, uint64_t index)
         CHECK(raftlog_read(sim->node->contents.log, index, &arena, &entry) == 0);
         kept = &entry;
     }
-    if (index == judge.count + 1) {
+    if (index == judge.last + 1) {
         struct seen_entry seen = {.term = kept->term, .chain = kept->chain};
         witness_applied(sim, kept);
         apply_entry(kept, &seen);
-        *add_entry() = seen;
-    } else if (judge.entries[index - 1].chain != kept->chain) {
+        add_entry(index, seen);
+    } else if (seen_at(index)->chain != kept->chain) {
         sim_fail("%s applied another entry %llu than somebody before", sim->name, (unsigned long long)index);
     }
     arena_free(&arena);
@@ -343,7 +373,7 @@ void judge_applied(struct sim_node *sim)
     uint64_t first = sim->seen_applied + 1;
     if (first < node->view.first_index) {
         if (sim->seen_applied) mark(MARK_SNAPSHOT_INSTALLED);
-        if (change_is_open()) mark(MARK_SNAPSHOT_DURING_CHANGE);
+        if (node->apply.index > judge.first && change_is_open()) mark(MARK_SNAPSHOT_DURING_CHANGE);
         first = node->view.first_index;
     }
     for (uint64_t index = first; index <= node->apply.index; index++) judge_entry(sim, index);
@@ -376,7 +406,7 @@ void judge_node(struct sim_node *sim)
         sim_fail("%s: applied %llu, committed %llu, last %llu", sim->name,
                  (unsigned long long)node->apply.index, (unsigned long long)status.commit,
                  (unsigned long long)status.last_index);
-    if (node->view.first_index > sim->seen_base + 1) {
+    if (node->view.first_index > larger(sim->seen_base, judge.first) + 1) {
         mark(MARK_LOG_TRIMMED);
         sim->seen_base = node->view.first_index - 1;
     }
@@ -387,7 +417,7 @@ void judge_node(struct sim_node *sim)
         if (status.change_index < sim->seen_change) mark(MARK_CHANGE_UNDONE);
         sim->seen_change = status.change_index;
     }
-    if (node->apply.index && rows_digest(node->rows) != judge.entries[node->apply.index - 1].digest)
+    if (node->apply.index && rows_digest(node->rows) != seen_at(node->apply.index)->digest)
         sim_fail("%s: another state after entry %llu", sim->name, (unsigned long long)node->apply.index);
     schemes_turn(sim);
 }
@@ -423,7 +453,7 @@ static void check_read(const struct call *call, uint64_t acked_before)
            sizeof name);
     if (name.size != 1 || name.data[0] < 'a' || name.data[0] >= 'a' + LOCKS) return;
     uint32_t hash = hash_of(call->response.shape, call->response.result);
-    if (hash != judge.entries[call->response.revision - 1].locks[name.data[0] - 'a'])
+    if (hash != seen_at(call->response.revision)->locks[name.data[0] - 'a'])
         sim_fail("request %llu read something else of lock %c than state %llu had",
                  (unsigned long long)call->number, name.data[0], (unsigned long long)call->response.revision);
 }
@@ -434,10 +464,10 @@ void judge_query(const struct call *call, uint64_t time_ms)
     bool polled = (call->request.since_given || call_waits_settled(call)) &&
                   call->response.outcome == OUTCOME_UNCHANGED;
     if (!call_is_read(call) || (call->request.operation->flags & OPERATION_AT_LEADER) ||
-        !call->response.revision || call->response.revision != judge.count ||
+        !call->response.revision || call->response.revision != judge.last ||
         !(call->response.outcome == OUTCOME_OK || call->response.shape || polled))
         return;
-    apply_begin(&apply, judge.rows, &judge.arena, judge.count, judge.entries[judge.count - 1].term, time_ms);
+    apply_begin(&apply, judge.rows, &judge.arena, judge.last, seen_at(judge.last)->term, time_ms);
     if (call->request.read_only)
         txn_read(&apply, call->request.args, call->request.guard);
     else
@@ -467,7 +497,7 @@ void judge_unchanged(const struct call *call, uint64_t since)
                   !record_number(call->request.operation->args, call->request.args, "at_time") &&
                   !record_number(call->request.operation->args, call->request.args,
                                  "at"); /* what was does not change */
-    if (!polled || call->response.revision != judge.count || since < events_floor(judge.rows)) return;
+    if (!polled || call->response.revision != judge.last || since < events_floor(judge.rows)) return;
     if (!since && !strchr(call->request.operation->object, '*'))
         return; /* it was not there, and is not there again */
     watch_object(&request, &judge.arena, call->request.operation, call->request.args);

@@ -25,7 +25,7 @@ static struct {
     struct {
         uint64_t index;
         uint32_t hash;
-    } configs[256]; /* committed ones; the first: the founders' */
+    } configs[256]; /* committed ones; the first is that with which the log began */
     size_t config_count;
 } seen;
 
@@ -183,7 +183,7 @@ static void check_config(const struct sim_node *sim, const struct raft *raft)
         sim_fail("%s: the configuration in force is of entry %llu, the log's newest of %llu", sim->name,
                  (unsigned long long)placed->index, (unsigned long long)index);
     size_t at = seen.config_count;
-    if (!at && !sim->joins) seen.configs[seen.config_count++].hash = hash_of(&first->config);
+    if (!at && first->config.member_count) seen.configs[seen.config_count++].hash = hash_of(&first->config);
     if (!at || !watch->base || watch->base != watch->installed) return;
     while (at > 1 && seen.configs[at - 1].index > watch->base) at--;
     if (first->index <= watch->base && hash_of(&first->config) != seen.configs[at - 1].hash)

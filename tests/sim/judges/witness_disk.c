@@ -9,16 +9,23 @@ static struct {
     size_t count;
 } entries;
 
+/* The position of an entry in the arrays of the witness. */
+static size_t slot_of(uint64_t index)
+{
+    CHECK(index > judge_first());
+    return (size_t)(index - judge_first() - 1);
+}
+
 struct place *place_of(uint64_t index)
 {
-    CHECK(index);
-    if (index > entries.count) {
-        size_t count = (size_t)index * 2 + 256;
+    size_t slot = slot_of(index);
+    if (slot >= entries.count) {
+        size_t count = slot * 2 + 256;
         entries.places = memory_resize(entries.places, count * sizeof *entries.places);
         memset(entries.places + entries.count, 0, (count - entries.count) * sizeof *entries.places);
         entries.count = count;
     }
-    return &entries.places[index - 1];
+    return &entries.places[slot];
 }
 
 struct watched *watched_by(const struct sim_node *sim)
@@ -62,18 +69,19 @@ static const struct known_entry *note_entry(const struct sim_node *sim, struct k
 
 static void keep_entry(struct watched *watch, const struct known_entry *entry, uint64_t index)
 {
-    if (index > watch->capacity) {
-        watch->capacity = (size_t)index * 2 + 256;
+    size_t slot = slot_of(index);
+    if (slot >= watch->capacity) {
+        watch->capacity = slot * 2 + 256;
         watch->chains = memory_resize(watch->chains, watch->capacity * sizeof *watch->chains);
     }
-    watch->chains[index - 1] = entry->chain;
+    watch->chains[slot] = entry->chain;
     watch->last = index;
     if (entry->config) watch->config_index = index;
 }
 
 uint32_t kept_chain(const struct watched *watch, uint64_t index)
 {
-    return index > watch->base && index <= watch->last ? watch->chains[index - 1] : 0;
+    return index > watch->base && index <= watch->last ? watch->chains[slot_of(index)] : 0;
 }
 
 static void check_restart(const struct sim_node *sim, const struct raft *raft)
@@ -112,7 +120,7 @@ static uint64_t newest_config(const struct watched *watch, uint64_t index)
 {
     while (--index > watch->base) {
         const struct known_entry *entry = place_of(index)->entries;
-        while (entry && entry->chain != watch->chains[index - 1]) entry = entry->next;
+        while (entry && entry->chain != watch->chains[slot_of(index)]) entry = entry->next;
         if (entry && entry->config) return index;
     }
     return 0;

@@ -31,7 +31,7 @@ struct watched {
     /* what is on the node's disk */
     uint64_t base, last, term, vote, config_index;
     uint64_t installed; /* the index of the newest snapshot that it took */
-    uint32_t *chains;   /* by index - 1 */
+    uint32_t *chains;   /* from the cluster's first entry on */
     size_t capacity;
     struct written written;
     bool cut_short; /* it ended in the middle of a turn: the disk may have lost, or gained, what was under way
@@ -45,7 +45,7 @@ struct watched {
     uint64_t arriving_ms[NODES_MAX + 1];   /* when it last received a part of a long frame from each */
 };
 
-struct place { /* by index - 1 */
+struct place { /* of one index */
     struct known_entry *entries;
     uint32_t committed; /* chain, 0: not known yet */
 };

@@ -1,5 +1,5 @@
-/* Clusters that go on with the state of another: restored from a backup, or recovered from the disk of one
- * survivor, again and again and in any order, and killed while it is done. Some lives end so, in a process of
+/* Clusters that follow another: restored from a backup, recovered from the disk of one survivor, or created
+ * empty, again and again and in any order, and killed while it is done. Some lives end so, in a process of
  * their own, amid the faults; the calm comes as always.
  *
  * Each is a cluster of one, with clients that remember what other clusters gave them. Held: tokens,
@@ -39,6 +39,7 @@ struct holder {
 
 static struct {
     struct sim_node *sim; /* the present cluster; NULL: there is none yet */
+    bool has_peers;       /* Its node is still a member of the first cluster. */
     const struct call *answer;
     struct holder holders[HOLDERS];
     size_t holder_count;
@@ -52,6 +53,11 @@ static struct {
         uint64_t since, revision; /* since when it asks for changes; of the lock, as it was seen last */
     } observers[FOLLOWED];
 } anew;
+
+bool anew_has_begun(void)
+{
+    return anew.sim;
+}
 
 bool anew_takes(const struct call *calls)
 {
@@ -94,6 +100,7 @@ static void open_node(struct sim_node *sim)
     struct node_settings settings = config_node_defaults();
     settings.data_dir = sim->data_dir;
     settings.name = sim->name;
+    settings.peer_listen = anew.has_peers ? sim->address : NULL;
     settings.log_keep_bytes = 0;
     settings.mailbox = (struct mailbox *)sim;
     sim->offset_ms = draw(1000000) + 1000;
@@ -256,12 +263,6 @@ static void back_up(bool stale)
 
 /* --- beginnings --- */
 
-/* The simulator's clocks began before 2026. All machines have the same time here: that is asked of them. */
-static uint64_t time_ms(void)
-{
-    return NEW_CLUSTER_EPOCH_MS + UINT64_C(30000000000) + world.now_ms;
-}
-
 static void close_all(struct datadir *directory, struct datadir_contents *contents)
 {
     state_close(contents->state);
@@ -279,7 +280,7 @@ static void recover(struct sim_node *sim)
     struct datadir *directory = datadir_take(sim->data_dir, error, sizeof error);
     CHECK(datadir_node(directory, error, sizeof error));
     if (!datadir_open(directory, &settings, &arena, &contents, error, sizeof error) ||
-        !survivor_recover(directory, &contents, 0, time_ms(), &told, error))
+        !survivor_recover(directory, &contents, 0, wallclock_ms(), &told, error))
         sim_fail("%s cannot be recovered: %s", sim->name, error);
     close_all(directory, &contents);
     arena_free(&arena);
@@ -292,27 +293,31 @@ static bool take_chunk(void *context, uint64_t number, struct slice chunk)
     return result == INTAKE_MORE || result == INTAKE_WHOLE;
 }
 
-static void restore(struct sim_node *sim)
+static void empty_disk(struct sim_node *sim)
 {
-    char error[OFFLINE_ERROR] = "";
-    struct arena arena = {0};
     disk_wipe(sim);
     store_wipe(sim);
     sim->id = 0;
     sim->state_damaged = false;
+}
+
+static void restore(struct sim_node *sim)
+{
+    char error[OFFLINE_ERROR] = "";
+    struct arena arena = {0};
+    empty_disk(sim);
     struct datadir *directory = datadir_take(sim->data_dir, error, sizeof error);
-    struct datadir_bootstrap alone = {.cluster = random_number(), .config = {.member_count = 1}};
-    alone.config.members[0] =
-        (struct raft_member){.node = datadir_node(directory, error, sizeof error), .membership = RAFT_VOTER};
-    struct datadir_settings settings = {.name = sim->name, .bootstrap = &alone};
+    struct raft_member self = {.node = datadir_node(directory, error, sizeof error),
+                               .membership = RAFT_VOTER};
+    struct datadir_settings settings = {.name = sim->name};
     struct datadir_contents contents;
     CHECK(datadir_open(directory, &settings, &arena, &contents, error, sizeof error));
     struct snapshot_intake *intake = snapshot_intake_begin(directory, error, sizeof error);
     struct backup_reader *reader = backup_reader_new(take_chunk, intake);
     if (!backup_read(reader, buffer_slice(anew.restoring)) || !backup_read_finish(reader))
         sim_fail("a backup %s", backup_fault(reader));
-    if (!force_new_cluster(snapshot_intake_state(intake), &contents, alone.cluster, &alone.config.members[0],
-                           time_ms(), error, sizeof error))
+    if (!force_new_cluster(snapshot_intake_state(intake), &contents, contents.found.identity.cluster, &self,
+                           wallclock_ms(), error, sizeof error))
         sim_fail("a backup cannot be restored: %s", error);
     snapshot_intake_end(intake);
     backup_reader_free(reader);
@@ -360,7 +365,6 @@ static void look_at_state(struct sim_node *sim)
     struct node *node = sim->node;
     struct lease_row lease;
     struct arena arena = {0};
-    judge_new("history from", events_floor(node->rows), anew.before.revision);
     for (uint64_t last = 0; lease_next(node->rows, &arena, last, &lease); last = lease.id)
         if (lease.dormant_ms
                 ? lease_dormant_over_ms(node->rows, &lease) < lease_stored_time_ms(node->rows) + lease.ttl_ms
@@ -383,19 +387,27 @@ static void look_at_state(struct sim_node *sim)
 
 static bool begin(void)
 {
-    bool restores = anew.backup_count && draw(2);
-    struct sim_node *sim = restores ? &nodes[1 + draw(world.node_count)] : find_survivor();
+    bool is_empty = draw(8) == 0, restores = !is_empty && anew.backup_count && draw(2);
+    struct sim_node *sim = is_empty || restores ? &nodes[1 + draw(world.node_count)] : find_survivor();
     if (!sim) return false;
     if (anew.sim && anew.sim->node) die(anew.sim);
     anew.sim = sim;
     anew.before = anew.now;
     anew.restoring = &anew.backups[draw(anew.backup_count < BACKUPS ? anew.backup_count : BACKUPS)];
     do world.now_ms += 1 + draw(draw(2) ? 10 : 5000); /* a process was started */
-    while (!live(sim, restores ? restore : recover));
-    sim_trace("-- a new cluster of %s, %s", sim->name, restores ? "restored" : "recovered");
+    while (!live(sim, is_empty ? empty_disk : restores ? restore : recover));
+    sim_trace("-- a new cluster of %s, %s", sim->name,
+              is_empty   ? "empty"
+              : restores ? "restored"
+                         : "recovered");
     while (!sim->node) live(sim, open_node);
-    if (level_of(sim->node->rows) < LEVEL_FLOOR)
-        mark(restores ? MARK_OLD_BACKUP_RESTORED : MARK_OLD_DISK_RECOVERED);
+    if (is_empty) {
+        mark(MARK_RECREATED_EMPTY);
+    } else {
+        if (level_of(sim->node->rows) < LEVEL_FLOOR && judge_first() == 0)
+            mark(restores ? MARK_OLD_BACKUP_RESTORED : MARK_OLD_DISK_RECOVERED);
+        judge_new("history from", events_floor(sim->node->rows), anew.before.revision);
+    }
     look_at_state(sim);
     return true;
 }
@@ -416,8 +428,18 @@ static void remember_all(void)
 static void rescue_old_data(void)
 {
     if (level_of(judge_rows()) >= LEVEL_FLOOR || !(anew.sim = find_survivor())) return;
+    anew.has_peers = true;
     back_up(true);
+    anew.has_peers = false;
     if (anew.sim->node) die(anew.sim);
+}
+
+/* A new cluster needs a clock that is not behind the one with which the cluster before it began. */
+static void set_clocks(void)
+{
+    uint64_t ahead_ms = 0;
+    while (first_index_at(SIM_EPOCH_MS + ahead_ms + world.now_ms) <= judge_last()) ahead_ms += 1000;
+    for (size_t n = 1; n <= world.node_count; n++) nodes[n].wall_ms = ahead_ms;
 }
 
 static void live_anew(void)
@@ -428,6 +450,7 @@ static void live_anew(void)
         nodes[n].full_until_ms = nodes[n].foreign_until_ms = nodes[n].paused_until_ms = 0;
     }
     world.faults = (struct faults){.crash = (unsigned)draw(60)};
+    set_clocks();
     rescue_old_data();
     for (int i = 0; i < BEGINNINGS && begin(); i++) {
         for (uint64_t left = draw(STEPS); left > 0; left--) {

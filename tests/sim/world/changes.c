@@ -13,7 +13,7 @@ static struct sim_node *away; /* NULL: nobody yet */
 
 bool changes_shrink(void)
 {
-    return world.faults.changes && world.founders > LEFT + 1 && world.seed % 3 == 1;
+    return world.faults.changes && world.initial_count > LEFT + 1 && world.seed % 3 == 1;
 }
 
 static struct sim_node *voter_of(const struct raft_member *member)
@@ -65,7 +65,7 @@ static void send_away(const struct sim_node *leader)
 
 void changes_turn(struct sim_node *sim)
 {
-    if (world.calm || world.script || !sim->node->leader.term) return;
+    if (world.calm || world.is_spared || world.script || !sim->node->leader.term) return;
     if (changes_shrink() && !away && world.now_ms >= AWAY_FROM_MS) send_away(sim);
     struct sim_node *learner = promoted(sim->node);
     if (learner) kill_both(sim, learner);

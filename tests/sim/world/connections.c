@@ -15,7 +15,7 @@
 
 #include <stdlib.h>
 
-enum { CONNECTIONS = 64 };
+enum { CONNECTIONS = 64 + NODES_MAX };
 
 struct due { /* an answer on its way to its client */
     struct timer at;

@@ -113,7 +113,7 @@ static bool all_voters_are_up(void)
 static void turn_back(struct sim_node *sim)
 {
     struct sim_node *old = past_candidate();
-    if (!world.faults.changes || world.disk_lost || sim->number > world.founders) return;
+    if (!world.faults.changes || world.disk_lost || sim->number > world.initial_count) return;
     if (!old || !can_lose(old) || !all_voters_are_up()) {
         if (!old || draw(8) == 0) past_copy(sim);
         return;
@@ -214,6 +214,18 @@ void faults_calm_down(void)
 }
 
 /* --- which faults a life has --- */
+
+/* Faults can keep a new cluster incomplete for the whole run, so only one run in four has them from the start. Half of
+ * those begin with a partition or with a node that starts late. */
+void faults_begin(void)
+{
+    world.is_spared = draw(4);
+    world.fault_at_ms = 3000 + draw(3000);
+    if (world.is_spared || draw(2)) return;
+    world.fault_at_ms = draw(2000);
+    world.aimed = draw(2);
+    if (!world.aimed) nodes[1 + draw(world.initial_count)].up_at_ms += draw(5000);
+}
 
 /* In one life of eight the nodes are upgraded while they are in use. By a chance of its own, so that the
  * others are what they were. */

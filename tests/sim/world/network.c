@@ -15,7 +15,15 @@ enum { GREET_MS = 500 };
 
 /* A connection greets both ways. It ends with the process at its other end, or for a moment by itself;
  * whoever then dials is refused. */
-enum greeting { NO_GREETING, GREETING, GREETING_BACK, ENDED, FLAPPED, ARRIVING };
+enum greeting {
+    NO_GREETING,
+    GREETING,
+    GREETING_BACK,
+    GREETING_BACK_TO_ANY, /* The dial did not expect a particular node. */
+    ENDED,
+    FLAPPED,
+    ARRIVING
+};
 
 struct packet {
     struct timer at;
@@ -27,6 +35,7 @@ struct packet {
     enum peer_lane lane;
     enum greeting greeting;
     uint64_t cluster, id, process, to_id; /* to_id 0: whoever is there */
+    unsigned to_identities;               /* The receiver's count when the packet was sent. */
     size_t size;
     uint8_t bytes[];
 };
@@ -96,6 +105,7 @@ uint64_t peers_certificate_ends_ms(const struct peers *peers)
 void peers_identify(struct peers *peers, uint64_t cluster)
 {
     of_peers(peers)->identity.cluster = cluster;
+    of_peers(peers)->identities++;
     of_peers(peers)->greet_at_ms = 0;
 }
 
@@ -134,11 +144,18 @@ static bool one_is_new(uint64_t cluster, uint64_t other)
     return !cluster != !other;
 }
 
+/* As in peer_session.c: a cluster may dial an empty node only in the place of a member. */
+static bool is_uninvited(uint64_t cluster, uint64_t wanted, const struct sim_node *to)
+{
+    return cluster && !to->identity.cluster && !wanted;
+}
+
 static bool dials(const struct sim_node *from, const struct sim_node *to)
 {
     bool any = one_is_new(from->identity.cluster, to->identity.cluster);
     for (size_t i = 0; i < from->target_count; i++) {
         uint64_t wanted = from->targets[i].node;
+        if (is_uninvited(from->identity.cluster, wanted, to)) continue;
         if ((any || !wanted || wanted == to->id) && strcmp(from->targets[i].address, to->address) == 0)
             return true;
     }
@@ -188,6 +205,7 @@ static void post_once(const struct sim_node *from, unsigned to, uint64_t to_id, 
                               .id = from->identity.node,
                               .process = from->process,
                               .to_id = to_id,
+                              .to_identities = nodes[to].identities,
                               .size = body.size};
     if (body.size) memcpy(packet->bytes, body.data, body.size);
     uint64_t delay_ms = draw(world.faults.latency_ms) + schemes_delay_ms(to, body.size ? body.data[0] : 0);
@@ -331,7 +349,12 @@ static void deliver(const struct packet *packet)
     bool called = !packet->to_id || packet->to_id == to->identity.node ||
                   (packet->greeting && one_is_new(packet->cluster, to->identity.cluster));
     if (!to->node || strangers || !called) return;
-    if (nodes[packet->from].cut[packet->to]) return;
+    if (nodes[packet->from].cut[packet->to] || packet->to_identities != to->identities) return;
+    bool dialed = packet->greeting == GREETING, answers_any = packet->greeting == GREETING_BACK_TO_ANY;
+    if (dialed && is_uninvited(packet->cluster, packet->to_id, to)) {
+        mark(MARK_UNINVITED_DIAL_REJECTED);
+        return;
+    }
     /* Real connections end with their process, and lib/raft/lost_entries.c relies on that. */
     if (packet->turn_ms < to->connected_ms || packet->turn_ms < nodes[packet->from].connected_ms) return;
     bool gone = packet->greeting == ENDED || packet->greeting == FLAPPED;
@@ -342,21 +365,23 @@ static void deliver(const struct packet *packet)
     }
     if (packet->greeting == ARRIVING) witness_arriving(to, packet->from);
     struct peer_frame *frame = arena_alloc(&to->inbox, sizeof *frame);
-    *frame =
-        (struct peer_frame){.from = packet->id,
-                            .cluster = packet->cluster,
-                            .process = packet->process,
-                            .greeting = packet->greeting == GREETING || packet->greeting == GREETING_BACK,
-                            .arriving = packet->greeting == ARRIVING,
-                            .gone = gone,
-                            .name = nodes[packet->from].name,
-                            .address = nodes[packet->from].advertise,
-                            .body = arena_copy(&to->inbox, slice_of(packet->bytes, packet->size))};
+    *frame = (struct peer_frame){.from = packet->id,
+                                 .cluster = packet->cluster,
+                                 .process = packet->process,
+                                 .greeting = dialed || answers_any || packet->greeting == GREETING_BACK,
+                                 .is_at_named_address = answers_any,
+                                 .sought = dialed ? packet->to_id : 0,
+                                 .arriving = packet->greeting == ARRIVING,
+                                 .gone = gone,
+                                 .name = nodes[packet->from].name,
+                                 .address = nodes[packet->from].advertise,
+                                 .body = arena_copy(&to->inbox, slice_of(packet->bytes, packet->size))};
     judge_presence_frame(to, frame->body, packet->turn_ms);
     CHAIN_APPEND(&to->frames, frame, link);
     if (to->run_at_ms > world.now_ms) to->run_at_ms = world.now_ms;
-    if (packet->greeting == GREETING)
-        post(to, packet->from, packet->id, PEER_URGENT, GREETING_BACK, slice_of(NULL, 0));
+    if (dialed)
+        post(to, packet->from, packet->id, PEER_URGENT, packet->to_id ? GREETING_BACK : GREETING_BACK_TO_ANY,
+             slice_of(NULL, 0));
 }
 
 void network_unthrottle(void)

@@ -1,9 +1,13 @@
 /* See old_release.h. */
 #include "tests/sim/world/old_release.h"
 
+#include "base/check.h"
 #include "base/min_max.h"
+#include "coordd/process/clock.h"
 #include "tests/sim/clients/script.h"
+#include "tests/sim/judges/judge_creation.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { EARLIEST_END_MS = 4000, END_SPREAD_MS = 6000, ELECTION_MS = 2500, STOP_MS = 300, ABSENT_MS = 12000 };
@@ -104,9 +108,31 @@ static void crash_all(void)
     }
 }
 
+void old_release_open(void)
+{
+    char error[600];
+    level = level_of_seed();
+    if (!level) return;
+    struct raftlog_creation creation = {.identity.cluster = random_number()};
+    for (size_t n = 1; n <= world.initial_count; n++) {
+        struct raft_member *member = &creation.config.members[creation.config.member_count++];
+        nodes[n].id = draw(UINT32_MAX) + 1;
+        *member = (struct raft_member){.node = nodes[n].id, .membership = RAFT_VOTER};
+        snprintf(member->name, sizeof member->name, "%s", nodes[n].name);
+        snprintf(member->address, sizeof member->address, "%s", nodes[n].address);
+    }
+    world.calm = true; /* No process exists yet that could die of a disk fault. */
+    for (size_t n = 1; n <= world.initial_count; n++) {
+        sim_current = &nodes[n];
+        CHECK(store_create(&creation, error, sizeof error));
+        judge_creation_log(sim_current, creation.identity.cluster, 0);
+    }
+    sim_current = NULL;
+    world.calm = false;
+}
+
 bool old_release_run(void)
 {
-    level = level_of_seed();
     if (!level) return false;
     sim_trace("-- the nodes run the release of level %llu", (unsigned long long)level);
     run_for(EARLIEST_END_MS + draw(END_SPREAD_MS));
@@ -114,6 +140,6 @@ bool old_release_run(void)
     crash_all();
     level = 0;
     sim_trace("-- all nodes are upgraded");
-    if (draw(2)) nodes[1 + draw(world.founders)].up_at_ms += draw(ABSENT_MS);
+    if (draw(2)) nodes[1 + draw(world.initial_count)].up_at_ms += draw(ABSENT_MS);
     return true;
 }

@@ -10,6 +10,9 @@
 #include "coord/level.h"
 #include "tests/sim/sim.h"
 
+/* If this seed has an old release, writes the logs with which it bootstrapped a cluster. They begin at index 1, and all
+ * listed nodes are voters from the start. */
+void old_release_open(void);
 /* Runs the old release until all of its nodes are down. Returns false if this seed has no old release. */
 bool old_release_run(void);
 /* Returns the level of the old release while that runs, and otherwise 0. */

@@ -13,7 +13,7 @@
  *     HELD      as HANG, to a follower by whose connections something is held, or is just being taken; and
  *               questions for a session come late, when the first of them was answered long ago
  *     NEST      clients that take a lock again and again (nesters.c)
- *     UPGRADE   one of the founders supports only LEVEL_FLOOR for a while
+ *     UPGRADE   the cluster is created at LEVEL_FLOOR, and one node is upgraded long after the others
  *     UNTAKEN   a client leaves just before it is told of a lock, and its node is cut off when it gives that
  *               back, until its session is over; the client's lease lives on
  *
@@ -23,6 +23,7 @@
 #include "coord/level.h"
 #include "coord/lease/lease.h"
 #include "coordd/node/request/pending.h"
+#include "tests/sim/clients/init_commands.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/world/old_release.h"
 
@@ -61,6 +62,7 @@ void schemes_draw(struct faults *faults)
         faults->log_keep_bytes = 0;
         faults->fat = 1000;
     }
+    if (scheme == UPGRADE) next_ms += AGAIN_MS;
     if (scheme == LATE || scheme == DEATH) faults->restart_ms = 300;
     if (scheme == REFUSAL || scheme == STALE || scheme == HELD || scheme == UNTAKEN) be_gentle(faults);
     if (scheme == REFUSAL) faults->fat = 1000; /* a log has room for a while, also on a full disk */
@@ -165,13 +167,18 @@ static void kill_at_grant(void)
     sim_died(sim, DEATH_CRASH);
 }
 
+static bool is_upgraded_last(const struct sim_node *sim)
+{
+    return scheme == UPGRADE && sim->number == 1 + world.seed % world.initial_count;
+}
+
 /* One that is of an older version alone starts again; when all are, they only know more from then on. */
 static void upgrade(void)
 {
     for (unsigned n = 1; n <= world.node_count; n++) {
         struct node *node = nodes[n].node;
         if (!node || node->settings.level == schemes_level(&nodes[n])) continue;
-        if (scheme == UPGRADE)
+        if (is_upgraded_last(&nodes[n]))
             sim_died(&nodes[n], DEATH_CRASH);
         else
             node->settings.level = LEVEL_NEWEST;
@@ -181,7 +188,7 @@ static void upgrade(void)
 void schemes_step(void)
 {
     upgrade();
-    if (world.calm) return;
+    if (world.calm || world.is_spared) return;
     if (scheme == OFFER && world.now_ms >= next_ms) kill_at_grant();
     if (scheme == REFUSAL && world.now_ms >= next_ms) fill_disk();
 }
@@ -221,8 +228,8 @@ uint64_t schemes_delay_ms(unsigned to, uint8_t kind)
 uint64_t schemes_level(const struct sim_node *sim)
 {
     if (old_release_level()) return old_release_level();
-    bool alone = sim->number == 1 + world.seed % world.founders;
-    bool old = scheme == UPGRADE ? alone && world.now_ms < next_ms : world.now_ms < world.rise_ms;
+    bool waits = is_upgraded_last(sim) || !init_commands_succeeded();
+    bool old = scheme == UPGRADE ? waits && world.now_ms < next_ms : world.now_ms < world.rise_ms;
     return old ? LEVEL_FLOOR : LEVEL_NEWEST;
 }
 
@@ -318,7 +325,7 @@ void schemes_turn(struct sim_node *sim)
 {
     const struct node *node = sim->node;
     if (island && world.now_ms >= island_until_ms) end_island();
-    if (world.calm || !scheme || island) return;
+    if (world.calm || world.is_spared || !scheme || island) return;
     if (scheme == BRIEF && sim->number == victim && world.now_ms < victim_until_ms && has_hold(sim)) {
         victim_until_ms = 0;
         isolate(sim, APART_MS);

@@ -7,13 +7,17 @@
 #include "base/failure.h"
 #include "base/memory.h"
 #include "base/min_max.h"
+#include "coord/lineage.h"
 #include "coord/store/stored.h"
+#include "coordd/process/clock.h"
 #include "storage/datadir_internal.h"
+#include "storage/first_index.h"
 #include "storage/remedy.h"
 #include "storage/state/ballast.h"
 #include "storage/state/state_view.h"
 #include "storage/worker.h"
 #include "tests/sim/clients/largest.h"
+#include "tests/sim/judges/judge_creation.h"
 #include "tests/support/rows_memory.h"
 
 #include <errno.h>
@@ -441,20 +445,33 @@ uint64_t datadir_node(struct datadir *directory, char *error, size_t error_size)
     return directory->node = sim_current->id;
 }
 
-static bool create(struct datadir *directory, const struct datadir_settings *settings, char *error,
-                   size_t size)
+bool store_create(struct raftlog_creation *creation, char *error, size_t error_size)
 {
     char path[PATH_SIZE];
-    struct raftlog_creation creation = {.identity = {settings->bootstrap->cluster, directory->node, ""},
-                                        .config = settings->bootstrap->config,
-                                        .state_dir = "state-1",
-                                        .segment_bytes = largest_segment_bytes()};
-    snprintf(creation.identity.name, sizeof creation.identity.name, "%s", settings->name);
-    datadir_inside(directory, "state-1", path);
+    creation->segment_bytes = largest_segment_bytes();
+    creation->identity.node = sim_current->id;
+    snprintf(creation->identity.name, sizeof creation->identity.name, "%s", sim_current->name);
+    snprintf(creation->state_dir, sizeof creation->state_dir, "state-1");
+    snprintf(path, sizeof path, "%s/state-1", sim_current->data_dir);
     datadir_remove(path);
-    CHECK(state_create(path, 0, 0, error, size) == 0);
-    datadir_inside(directory, "log", path);
-    return raftlog_create(path, &creation, error, size) == 0;
+    CHECK(state_create(path, 0, 0, error, error_size) == 0);
+    if (creation->base_index && !first_index_begin_state(path, creation, error, error_size)) return false;
+    snprintf(path, sizeof path, "%s/log", sim_current->data_dir);
+    return raftlog_create(path, creation, error, error_size) == 0;
+}
+
+static bool create(const struct datadir_settings *settings, char *error, size_t error_size)
+{
+    struct raftlog_creation creation = {.identity.cluster = settings->joined};
+    if (!settings->joined) {
+        judge_creation_attempt(sim_current);
+        struct raft_member self = {.node = sim_current->id, .membership = RAFT_VOTER};
+        snprintf(self.name, sizeof self.name, "%s", settings->name);
+        creation.identity.cluster = lineage_continue(settings->ancestor, random_number());
+        creation.config = (struct raft_config){.members = {self}, .member_count = 1};
+        creation.base_index = settings->first_index;
+    }
+    return store_create(&creation, error, error_size);
 }
 
 bool datadir_open(struct datadir *directory, const struct datadir_settings *settings, struct arena *arena,
@@ -462,11 +479,12 @@ bool datadir_open(struct datadir *directory, const struct datadir_settings *sett
 {
     char path[PATH_SIZE];
     *contents = (struct datadir_contents){.fresh = directory->fresh};
-    if (directory->fresh && !create(directory, settings, error, error_size)) return false;
+    if (directory->fresh && !create(settings, error, error_size)) return false;
     datadir_inside(directory, "log", path);
     contents->log = raftlog_open(path, arena, &contents->found, error, error_size);
     if (!contents->log) return false;
     CHECK(contents->found.identity.node == sim_current->id);
+    judge_creation_log(sim_current, contents->found.identity.cluster, contents->found.base_index);
     if (contents->found.cut_bytes) mark(MARK_TORN_TAIL_CUT);
     directory->cluster = contents->found.identity.cluster;
     memcpy(directory->state_dir, contents->found.state_dir, sizeof directory->state_dir);

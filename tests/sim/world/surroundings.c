@@ -8,6 +8,7 @@
 #include "coordd/credentials/jwt_signature.h"
 #include "coordd/process/log.h"
 #include "tests/sim/judges/judge_calls.h"
+#include "tests/sim/judges/judge_creation.h"
 #include "tests/sim/judges/judge_level.h"
 #include "tests/sim/judges/judge_size.h"
 
@@ -114,7 +115,6 @@ void log_pairs(enum log_level level, const char *fact, const struct log_pair *pa
     if (strncmp(fact, "compaction finished", 19) == 0) mark(MARK_STATE_COPIED);
     if (strncmp(fact, "the disk is slow: transferring", 30) == 0) mark(MARK_SLOW_DISK_LEFT);
     if (strcmp(fact, "repair finished") == 0) mark(MARK_REPAIRED);
-    if (strcmp(fact, "bootstrapping the cluster") == 0) mark(MARK_CLUSTER_FOUNDED);
     if (strncmp(fact, "a learner has caught up", 23) == 0) mark(MARK_LEARNER_PROMOTED);
     if (strcmp(fact, "changing the cluster membership") == 0 && strcmp(pairs[1].value, "cluster.add") == 0)
         mark(MARK_NODE_JOINED);
@@ -206,6 +206,7 @@ struct mail mailbox_take(struct mailbox *mailbox, size_t large_bytes)
     CHAIN_SPLICE(&mail.calls, &sim->calls, link);
     CHAIN_SPLICE(&mail.notices, &sim->notices, link);
     judge_calls_taken(sim, mail.calls);
+    judge_creation_calls(sim, mail.calls);
     return mail;
 }
 
