@@ -5,7 +5,7 @@
  * Held: a session with a secret is never up before its proof has come; what it gives out as a frame was
  * sealed as the next one, or, without a secret, has its checksum; it takes no more than there is, wants a
  * bounded amount before it decides, and says at most a greeting, a proof, "ready" and a refusal until it is
- * up. */
+ * up. An empty node accepts no cluster that dials it without an ID. */
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "coord/level.h"
@@ -69,6 +69,8 @@ static void deliver(struct drive *drive)
         if (taken) left = slice_skip(left, taken);
     } while (taken);
     CHECK(!drive->session.was_up || !drive->secret.size || drive->proved);
+    if (drive->session.was_up && !drive->identity.cluster && !drive->session.dials)
+        CHECK(!drive->session.theirs.cluster || drive->session.theirs.to);
     if (drive->session.stage < PEER_AGREEING) CHECK(left.size < PEER_GREETING_SIZE);
     CHECK(drive->session.out.size <= SAYS_MAX);
     if (left.size) memmove(drive->wire.data, left.data, left.size);
@@ -187,6 +189,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     static const uint8_t nonce[PEER_NONCE_SIZE] = "a nonce";
     drive = (struct drive){.identity = {1, 1, "n1"}, .script = slice_of(data, size)};
     uint8_t kind = choice(&drive);
+    if (kind & 32) drive.identity.cluster = 0;
     if (kind & 1) {
         drive.secret.size = 16;
         memcpy(drive.secret.bytes, "0123456789abcdef", 16);

@@ -65,7 +65,8 @@ static struct peer_frame *post(const struct host *from, struct host *to, struct 
 
 static void greet(void)
 {
-    post(&hosts[0], &hosts[1], SLICE(""))->greeting = true;
+    struct peer_frame *to_joiner = post(&hosts[0], &hosts[1], SLICE(""));
+    to_joiner->greeting = to_joiner->is_at_named_address = true;
     post(&hosts[1], &hosts[0], SLICE(""))->greeting = true;
 }
 
@@ -236,10 +237,19 @@ static bool is_ready(const struct host *host)
     return mailbox_view(host->node->settings.mailbox).ready;
 }
 
+static void ask_to_create(void)
+{
+    struct call *call = cluster_new_call("cluster.init", SLICE("{}"));
+    cluster_call(one_call(call));
+    CHECK(call->response.outcome == OUTCOME_STARTING);
+    call_free(call);
+}
+
 void cluster_start(const char *directory)
 {
     top = directory;
     open_node(&hosts[0]);
+    if (!hosts[0].node->raft) ask_to_create();
     RUN_UNTIL(is_ready(&hosts[0]) && level_of(hosts[0].node->rows) == LEVEL_NEWEST);
 }
 

@@ -31,7 +31,7 @@ static int open_both(void **state)
     joiner.settings.level = LEVEL_NEWEST;
     joiner.settings.initial_cluster = "n1=127.0.0.1:7401,n4=127.0.0.3:7401";
     return !addresses_read(&joiner, error, sizeof error) ||
-           !bootstrap_open(&joiner, NULL, error, sizeof error);
+           !bootstrap_open(&joiner, START_JOIN, NULL, error, sizeof error);
 }
 
 static int close_both(void **state)
@@ -61,14 +61,14 @@ static const struct peer_frame *sent_by(const struct node *sender, enum wire_kin
     return frame;
 }
 
-/* A recovered node stops probing its peers when the first of them joins. That closes the link on which it has
- * just sent its configuration to the second one, while the link in the other direction stays up. */
-static void a_node_joins_although_the_configuration_after_the_greeting_is_lost(void **state)
+/* The configuration that follows the greeting is lost, so the node must ask for it. Returns its request to join, or NULL. */
+static const struct wire_join *join_after_greeting(bool is_at_named_address, uint64_t sought)
 {
-    (void)state;
     run_joiner(&(struct peer_frame){.from = world.leader.identity.node,
                                     .cluster = CLUSTER,
                                     .greeting = true,
+                                    .is_at_named_address = is_at_named_address,
+                                    .sought = sought,
                                     .name = "n1",
                                     .address = "127.0.0.1:7401"});
     assert_null(fake_take_frame(0, WIRE_JOIN)); /* The greeting might come from an unrelated cluster. */
@@ -76,9 +76,26 @@ static void a_node_joins_although_the_configuration_after_the_greeting_is_lost(v
         dispatch_frames(&world.leader, sent_by(&joiner, WIRE_FOUNDING));
         run_joiner(sent_by(&world.leader, WIRE_FOUNDED));
     }
-    const struct wire_join *join = fake_take_frame(0, WIRE_JOIN);
+    return fake_take_frame(0, WIRE_JOIN);
+}
+
+static void a_node_joins_although_the_configuration_after_the_greeting_is_lost(void **state)
+{
+    (void)state;
+    const struct wire_join *join = join_after_greeting(true, 0);
     assert_non_null(join);
     assert_true(slice_is(join->name, "n4"));
+}
+
+static void a_dialed_node_joins_only_in_the_place_of_the_member_of_its_name(void **state)
+{
+    (void)state;
+    const struct raft_member *member =
+        raft_config_member(raft_config_in_force(world.leader.raft), follower_id());
+    assert_null(join_after_greeting(false, member->node));
+    memcpy(joiner.identity.name, member->name, sizeof member->name);
+    assert_null(join_after_greeting(false, JOINER + 1));
+    assert_non_null(join_after_greeting(false, member->node));
 }
 
 static void report_level(uint64_t from, uint64_t cluster)
@@ -105,6 +122,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_node_joins_although_the_configuration_after_the_greeting_is_lost),
+        TEST(a_dialed_node_joins_only_in_the_place_of_the_member_of_its_name),
         TEST(a_removed_node_is_notified_again_while_its_link_stays_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -32,7 +32,7 @@ static void a_greeting_says_what_is_advertised(void **state)
     a->settings.advertise = "node1.example:7070";
     party_open(a);
     assert_string_equal(peers_address(a->peers), "node1.example:7070");
-    follow(a, 0, b->address);
+    follow(a, 2, b->address);
     UNTIL(a->greetings && b->greetings);
     assert_string_equal(b->greeted_name, "n1");
     assert_string_equal(b->greeted_address, "node1.example:7070");
@@ -258,6 +258,19 @@ static void who_finds_a_cluster_greets_anew(void **state)
     UNTIL(error_says(a, 0, "another cluster"));
 }
 
+static void a_greeting_shows_why_an_empty_node_was_connected(void **state)
+{
+    (void)state;
+    struct party *member = party_new(1, 7), *dialing = party_new(2, 0), *dialed = party_new(3, 0);
+    follow(dialing, 0, member->address);
+    follow(member, 0, dialed->address);
+    UNTIL(dialing->greetings && error_says(member, 0, "an empty data directory"));
+    assert_true(dialing->is_at_named_address && !dialing->sought && !dialed->greetings);
+    follow(member, 9, dialed->address);
+    UNTIL(dialed->greetings);
+    assert_true(!dialed->is_at_named_address && dialed->sought == 9);
+}
+
 static void a_queue_has_its_limit_and_empties(void **state)
 {
     (void)state;
@@ -439,6 +452,7 @@ int main(void)
         cmocka_unit_test_teardown(a_node_of_another_cluster_is_refused, parties_close),
         cmocka_unit_test_teardown(a_node_does_not_talk_to_itself, parties_close),
         cmocka_unit_test_teardown(who_finds_a_cluster_greets_anew, parties_close),
+        cmocka_unit_test_teardown(a_greeting_shows_why_an_empty_node_was_connected, parties_close),
         cmocka_unit_test_teardown(a_queue_has_its_limit_and_empties, parties_close),
         cmocka_unit_test_teardown(a_silent_peer_is_given_up, parties_close),
         cmocka_unit_test_teardown(who_slept_first_reads_what_came_meanwhile, parties_close),

@@ -208,27 +208,33 @@ static void a_disk_that_fails_gives_no_id(void **state)
     assert_true(node_of(f) != 0);
 }
 
+/* Returns whether the start has succeeded. */
+static bool starts_in_a_child(struct fixture *f)
+{
+    int status;
+    pid_t child = fork();
+    if (child == 0) {
+        int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+        dup2(null, STDERR_FILENO);
+        f->directory = datadir_take(f->path, f->error, sizeof f->error);
+        _exit(f->directory && open_contents(f) ? 0 : 1);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    faults_clear();
+    return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
 /* Told once, it is the node's: whatever happens to the first start. */
 static void a_first_start_that_dies_keeps_the_id(void **state)
 {
     struct fixture *f = *state;
     int met = 0;
     for (int at = 1; at < 50; at++) {
-        int status;
         take(f);
         uint64_t told = node_of(f);
         let_go(f);
         faults.sync = (struct fault){.countdown = at, .error = EIO};
-        pid_t child = fork();
-        if (child == 0) {
-            int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
-            dup2(null, STDERR_FILENO);
-            f->directory = datadir_take(f->path, f->error, sizeof f->error);
-            _exit(f->directory && open_contents(f) ? 0 : 1);
-        }
-        assert_int_equal(waitpid(child, &status, 0), child);
-        faults_clear();
-        if (WIFEXITED(status) && WEXITSTATUS(status) == 0) break;
+        if (starts_in_a_child(f)) break;
         take(f);
         assert_true(node_of(f) == told);
         assert_true(open_contents(f));
@@ -238,6 +244,37 @@ static void a_first_start_that_dies_keeps_the_id(void **state)
         met++;
     }
     assert_true(met > 8);
+}
+
+/* The next start has a later clock. It keeps the first attempt's log and state, or replaces both. */
+static void a_first_start_that_dies_leaves_one_first_index(void **state)
+{
+    const uint64_t index = UINT64_C(1) << 40, later = index + 1000;
+    struct fixture *f = *state;
+    struct fault *const steps[] = {&faults.sync, &faults.write, &faults.rename};
+    size_t kept = 0, replaced = 0;
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        bool has_started = false;
+        for (int at = 1; !has_started; at++) {
+            f->settings.first_index = index;
+            *steps[i] = (struct fault){.countdown = at, .error = EIO};
+            has_started = starts_in_a_child(f);
+            f->settings.first_index = later;
+            take(f);
+            bool is_fresh = datadir_fresh(f->directory);
+            uint64_t first = is_fresh ? later : index;
+            assert_true(open_contents(f));
+            assert_int_equal(f->contents.found.base_index, first);
+            assert_int_equal(state_mark(f->contents.state).applied, first);
+            struct rows *rows = state_rows(f->contents.state);
+            assert_true(events_lost(rows, first - 2) && !events_lost(rows, first));
+            replaced += is_fresh;
+            kept += !is_fresh && !has_started;
+            let_go(f);
+            remove_tree(f->path);
+        }
+    }
+    assert_true(kept > 0 && replaced > 8);
 }
 
 static void an_interrupted_discard_leaves_the_directory_unchanged_or_fresh(void **state)
@@ -306,6 +343,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_left_of_an_id_beside_a_log_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_half_written_id_is_written_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_disk_that_fails_gives_no_id, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_first_start_that_dies_leaves_one_first_index, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_interrupted_discard_leaves_the_directory_unchanged_or_fresh,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_first_start_that_dies_keeps_the_id, set_up, tear_down),

@@ -20,7 +20,7 @@ enum {
     FAKE_LINES = 4,
     FAKE_FILE = 1 << 30, /* The descriptor of a finished snapshot. */
 };
-#define FAKE_EPOCH_MS UINT64_C(1000000000000) /* The correct time of day when the monotonic clock is 0. */
+#define FAKE_EPOCH_MS UINT64_C(1800000000000) /* The correct time of day when the monotonic clock is 0. */
 
 struct fake_clock {
     uint64_t now_ms;           /* The monotonic clock. */
