@@ -35,10 +35,15 @@ coordd \- locks with leases and fencing tokens, elections, queues and keys, over
 coordd is a coordination service. A single node stores its state durably.
 A cluster of three or five nodes replicates the state with Raft and survives the loss of a minority.
 .B coordd serve
-runs a node. Most other commands are clients of a running cluster.
+runs a node. The nodes of a new cluster wait until you run
+.B coordd init
+once. Most other commands are clients of a running cluster.
 .PP
 The systemd service is named
-.BR coordd .
+.BR coordd ,
+and
+.B systemctl enable \\-\\-now coordd
+starts it.
 Its settings are in /etc/coordd/coordd.conf, and its data is in /var/lib/coordd.
 .SH COMMANDS
 END

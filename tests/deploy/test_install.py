@@ -73,7 +73,7 @@ def test_the_manual_has_every_command_and_option(prefix):
     assert done.stderr == ""
     text = re.sub(r"\x1b\[\d+m|.\x08", "", done.stdout)
     commands = listed(prefix, "help")
-    assert "serve" in commands and "health" in commands
+    assert {"serve", "init", "health"} <= set(commands)
     for command in commands:
         assert f"coordd {command}" in text or command == "version"
         for option in listed(prefix, command, "--help") if command != "version" else []:
@@ -82,7 +82,8 @@ def test_the_manual_has_every_command_and_option(prefix):
 
 @pytest.mark.parametrize("words, expected", [
     (["ser"], {"serve"}), (["serve", "--data"], {"--data-dir"}), (["serve", "--peer-c"], {"--peer-cert", "--peer-ca"}),
-    (["dance", "--"], set()), (["back"], {"backup"}), (["import-"], {"import-zookeeper"})], ids=" ".join)
+    (["dance", "--"], set()), (["back"], {"backup"}), (["import-"], {"import-zookeeper"}),
+    (["ini"], {"init"}), (["init", "--wa"], {"--wait"})], ids=" ".join)
 def test_bash_completes(prefix, words, expected):
     script = '. "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _coordd; printf "%s\\n" "${COMPREPLY[@]}"'
     completion = prefix / "share" / "bash-completion" / "completions" / "coordd"

@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.deploy.conftest import TREES, code_blocks, https, run, secured_settings
+from tests.deploy.released_files import released_deploy
 from tests.support.node import BROKEN, Client, until
-from tests.support.releases import FIRST_RELEASE, needs_released
+from tests.support.releases import FIRST_RELEASE, LAST_RELEASE, needs_released
 
 SECRET = "/etc/coordd/cluster-secret"
 
@@ -47,6 +48,9 @@ class Machine:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=console, stderr=console)
         until(lambda: self("systemctl", "is-system-running", check=False) in ("running", "degraded"), "it has booted", 120, 0.2)
 
+    def start_node(self):
+        self("systemctl", "enable", "--now", "coordd")
+
     def __call__(self, *command, check=True):
         """Runs it inside."""
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text(encoding="ascii").split()
@@ -72,6 +76,10 @@ class Machine:
 
 def version(machine):
     return machine("dpkg-query", "-W", "-f", "${Version}", "coordd")
+
+
+def service_state(machine):
+    return machine.show("UnitFileState"), machine.show("ActiveState")
 
 
 @pytest.fixture
@@ -108,6 +116,7 @@ def test_an_installed_build_runs_without_its_clone():
 def test_the_service(machines):
     machine = machines("one")
     machine.boot()
+    machine.start_node()
     assert (machine.show("ActiveState"), machine.show("Type"), machine.show("NRestarts")) == ("active", "notify", "0")
     status, _, grant = ask("127.0.0.1", "POST", "/v1/locks/deploy/acquire?ttl=1h&owner=alice")
     assert status == 201, grant
@@ -141,8 +150,53 @@ def test_the_service(machines):
     assert "The data of coordd is kept" in told and "kept in /etc/coordd: cluster-secret" in told
     assert machine("systemctl", "is-active", "coordd", check=False) == "inactive"
     machine("test", "-d", "/var/lib/private/coordd/data")
-    machine("dpkg", "-i", "/coordd.deb")
+    assert "systemctl enable --now coordd" in machine("dpkg", "-i", "/coordd.deb")
+    assert service_state(machine) == ("disabled", "inactive")
+    machine.start_node()
     until(held, "whoever installs it again finds them", 120, 0.1)
+
+
+@pytest.mark.campaign
+def test_the_installation_starts_no_node_even_after_a_reboot(machines):
+    machine = machines("one")
+    machine.boot()
+    assert service_state(machine) == ("disabled", "inactive")
+    machine("test", "!", "-e", "/var/lib/private/coordd")
+
+
+@pytest.fixture(scope="module")
+def released_package(tmp_path_factory):
+    """A package with the program, the unit, the settings and the scripts of the last release."""
+    directory = tmp_path_factory.mktemp("package")
+    deploy, root = released_deploy(directory), directory / "root"
+    for source, place in ((LAST_RELEASE, "usr/bin"), (deploy / "coordd.service", "usr/lib/systemd/system"),
+                          (deploy / "coordd.conf", "etc/coordd"), *((file, "DEBIAN") for file in deploy.glob("debian/p*"))):
+        run("install", "-D", "-t", str(root / place), str(source))
+    (root / "DEBIAN/conffiles").write_text("/etc/coordd/coordd.conf\n")
+    (root / "DEBIAN/control").write_text(f"Package: coordd\nVersion: {run(LAST_RELEASE, 'version').split()[1]}\n"
+                                         "Architecture: amd64\nMaintainer: test\nDescription: coordd\n")
+    run("dpkg-deb", "-Znone", "--build", str(root))
+    return directory / "root.deb"
+
+
+@pytest.mark.campaign
+@needs_released
+@pytest.mark.parametrize("enabled", ["enable", "disable"])
+@pytest.mark.parametrize("running", ["start", "stop"])
+def test_an_upgrade_keeps_the_service_as_it_was(machines, released_package, enabled, running):
+    machine = machines("one")
+    shutil.copy(released_package, machine.root / "released.deb")
+    machine.boot()
+    machine("sh", "-ec", "dpkg --purge coordd; dpkg -i /released.deb")
+    until(lambda: is_locked("127.0.0.1", "deploy"), "the released package has started a node", 120, 0.1)
+    machine("sh", "-ec", f"systemctl {enabled} coordd; systemctl {running} coordd")
+    before = service_state(machine)
+    for package in "/coordd.deb", "/newer.deb":
+        process = machine.show("MainPID")
+        assert "enable --now" not in machine("dpkg", "-i", package)
+        assert service_state(machine) == before and (machine.show("MainPID") != process) == (running == "start")
+    machine.start_node()
+    until(lambda: ask("127.0.0.1", "POST", "/v1/locks/deploy/acquire?ttl=1s")[0] == 423, "the lock is still held", 120, 0.1)
 
 
 @pytest.mark.campaign
@@ -154,6 +208,7 @@ def test_the_released_program_makes_way(machines):
     shutil.copy(released, f"{machine.root}{program}")
     shutil.copy(released.parents[1] / "deploy" / "coordd.service", f"{machine.root}{unit}")
     machine.boot()
+    machine.start_node()
 
     def running():
         return machine("readlink", f"/proc/{machine.show('MainPID')}/exe")
@@ -163,8 +218,8 @@ def test_the_released_program_makes_way(machines):
     before = ask("127.0.0.1", "GET", "/v1/locks/deploy")[2]
     assert f"{unit} hides the unit" in machine("sh", "-c", "apt-get install -y /newer.deb 2>&1")
     machine("rm", program, unit)
-    machine("systemctl", "daemon-reload")
-    machine("systemctl", "restart", "coordd")
+    machine("sh", "-ec", "systemctl daemon-reload && systemctl reenable coordd && systemctl restart coordd")
+    machine("test", "-e", "/etc/systemd/system/multi-user.target.wants/coordd.service")
     until(lambda: ask("127.0.0.1", "GET", "/readyz")[0] == 200, "the new version serves", 120, 0.1)
     assert running() == "/usr/bin/coordd"
     after = ask("127.0.0.1", "GET", "/v1/locks/deploy")[2]
@@ -176,6 +231,7 @@ def test_refused_settings_are_told_once(machines):
     machine = machines("one")
     (machine.root / "etc/coordd/coordd.conf").write_text("colour = red\n", encoding="utf-8")
     machine.boot()
+    pytest.raises(AssertionError, machine.start_node)
     assert machine.show("ActiveState") == "failed" and machine.show("NRestarts") == "0"
     assert "coordd.conf:1: unknown setting 'colour'" in machine("journalctl", "-u", "coordd", "--no-pager")
 
@@ -197,7 +253,10 @@ def test_a_cluster_with_its_secret(machines):
         secret.write_text("what all of them know\n", encoding="ascii")
         secret.chmod(0o600)
         machine.boot()
-        assert machine.show("ActiveState") == "active", "it has started, though it may wait for the others"
+        machine.start_node()
+        assert machine.show("ActiveState") == "active", "it has started, though it waits for coordd init"
+    init = "coordd", "init", "--wait", "2m", "--endpoints", f"{addresses['n1']}:7400"
+    assert "Created cluster" in running["n1"](*init)
     for name, address in addresses.items():
         other = next(there for member, there in addresses.items() if member != name)
         until(lambda address=address: is_locked(address, name), f"a lock through {name}", 120, 0.1)
@@ -206,10 +265,22 @@ def test_a_cluster_with_its_secret(machines):
         running[name]("systemctl", "start", "coordd")
         until(lambda address=address: ask(address, "GET", "/readyz")[0] == 200, f"{name} is back", 120, 0.1)
 
+    stop, start = code_blocks("README.md", "The service")[1].split("\n", 1)
+    running["n1"]("sh", "-ec", f"{stop}\n{start}")
+    until(lambda: ask(addresses["n1"], "POST", "/v1/locks/n1/acquire?ttl=1s")[0] == 423, "n1 has the data again", 120, 0.1)
+    for commands in stop, start:
+        for machine in running.values():
+            machine("sh", "-ec", commands.replace("%s", "%s%N"))
+    running["n1"].power_off()
+    running["n1"].boot()
+    for address in addresses.values():
+        until(lambda address=address: "has no data" in str(ask(address, "GET", "/readyz")[2]), "the node waits", 120, 0.1)
+    assert "Created cluster" in running["n1"](*init)
+
 
 @pytest.mark.campaign
 def test_a_cluster_with_tls_and_access_control(machines):
-    """Follows deploy/secure.md on machines where the installation has already started the service. n1 keeps its data."""
+    """Follows deploy/secure.md on machines that have each run a single node. n1 keeps its data."""
     addresses = {f"n{i}": f"127.0.1.{i}" for i in (1, 2)}
     members = ",".join(f"{name}={address}:7401" for name, address in addresses.items())
     running = {name: machines(name) for name in addresses}
@@ -219,6 +290,7 @@ def test_a_cluster_with_tls_and_access_control(machines):
     secrets = running["n1"].root / "root" / "coordd-secrets"
     for name, machine in running.items():
         machine.boot()
+        machine.start_node()
         until(lambda name=name: is_locked("127.0.0.1", f"before-{name}"), "the single node grants a lock", 120, 0.1)
         settings, address = machine.root / "etc/coordd/coordd.conf", addresses[name]
         text = secured_settings(settings.read_text(encoding="utf-8"), name, f"{address}:7400", f"{address}:7401", members)

@@ -65,6 +65,16 @@ def test_the_check_rejects_the_max_level_that_a_node_rejects(tmp_path: Path) -> 
         assert node.wait_exit() == 2
 
 
+@pytest.mark.parametrize("before", ["", "0.20.0"])
+def test_the_package_enables_and_starts_nothing(tmp_path: Path, before: str) -> None:
+    stub(tmp_path, "dpkg-query", "printf 0.21.0")
+    for name in "deb-systemd-helper", "deb-systemd-invoke", "systemctl":
+        stub(tmp_path, name, f'echo "$@" >>{tmp_path}/calls')
+    code, output = script("debian/postinst", "configure", before, programs=tmp_path)
+    assert code == 0 and ("systemctl enable --now coordd" in output) == (not before), output
+    assert not {"enable", "start", "restart"} & set((tmp_path / "calls").read_text().split())
+
+
 @pytest.mark.parametrize("before, warns", [("", False), ("0.1.0+20261201.120000", True), ("0.19.2", True), ("0.20.0", False)])
 def test_the_package_reports_a_skipped_release_and_succeeds(tmp_path: Path, before: str, warns: bool) -> None:
     stub(tmp_path, "dpkg-query", "printf 0.21.0+20270101.120000.gabc")
