@@ -7,6 +7,7 @@
 #   restore FILE            replace the data of the stopped cluster with a backup or a snapshot of etcd
 #   inspect                 print how far each stopped pod has applied the log
 #   recover POD [OPTION]... rebuild the stopped cluster from one pod, with the options of coordd recover
+#   move-away POD           stop one node, and move its data away; after start, it receives the data of the others
 #   start                   start the nodes, and wait until they are ready
 #   secrets DIR [HOST]...   create CAs, certificates and secrets in DIR, or renew the certificates there
 #   rotate accept|switch|finish DIR
@@ -17,7 +18,7 @@ shopt -s inherit_errexit 2>/dev/null || true # bash 3 lacks it.
 umask 077
 
 usage() {
-    sed -n '2,13s/^# //p' "$0" >&2
+    sed -n '2,14s/^# //p' "$0" >&2
     exit 2
 }
 
@@ -60,7 +61,7 @@ with_backups() { # SCRIPT ARGUMENT...
 download() { # FILE BACKUP
     [ ! -e "$1" ] || fail "$1 already exists"
     partial=$1.part
-    # A cluster that has lost its data starts empty with a new ID, and its backup is then the newest one.
+    # If an empty cluster was created after a loss of all data, its backup is the newest one.
     with_backups 'if [ -z "$1" ] && [ "$(ls -- *.backup | cut -d- -f2 | sort -u | wc -l)" -gt 1 ]; then
             { echo "the volume has backups of several clusters; add one of these names:"; ls -ltr -- *.backup; } >&2; exit 1
         fi
@@ -102,24 +103,24 @@ set_aside() { # POD. A node ignores names that start with a dot.
     echo "$1: the previous data is in $aside"
 }
 
-require_rejoin() {
-    [[ $(offline "$name-0" coordd recover --help) = *--rejoin* ]] ||
-        fail "the image is too old for this script; use the operate.sh of that release"
-}
+require_pod() { [[ " ${pods[*]} " = *" $1 "* ]] || fail "$1 is not one of the pods ${pods[*]}"; }
 
-rejoin() { offline "$1" coordd recover --data-dir /data --rejoin >/dev/null; }
+move_away() { # POD
+    require_pod "$1"
+    pods=("$1")
+    stop
+    set_aside "$1"
+}
 
 restore() { # FILE
     local pod
     [ -r "$1" ] || fail "cannot read $1"
     require_stopped
-    require_rejoin
     kube exec -i "$name-0" -c maintenance -- sh -ec 'rm -rf /data/.restore; mkdir /data/.restore; cd /data/.restore
         cat >backup && coordd restore backup --data-dir data --name "$0" || { rm -rf /data/.restore; exit 1; }' "$name-0" <"$1" ||
         fail "the restore failed, and has changed no data"
     set_state unfinished
     for pod in "${pods[@]}"; do set_aside "$pod"; done
-    for pod in "${pods[@]}"; do [ "$pod" = "$name-0" ] || rejoin "$pod"; done
     offline "$name-0" sh -ec 'mv /data/.restore/data/* /data; rm -r /data/.restore; sync -f /data'
     set_state stopped
 }
@@ -136,20 +137,15 @@ recover() { # POD OPTION...
     # These options succeed without a recovery, after which the other pods would lose their data.
     [[ " $* " != *" --inspect "* && " $* " != *" --help "* ]] || usage
     [[ $* != *--evidence* ]] || flags=-ic
-    [[ " ${pods[*]} " = *" $1 "* ]] || fail "$1 is not one of the pods ${pods[*]}"
+    require_pod "$1"
     require_stopped
-    require_rejoin
     before=$(state)
     set_state unfinished
     # The pod prints the status, because kubectl also exits with 1 if it loses the connection after the data has changed.
     status=$(kube exec "$1" "$flags" maintenance -- sh -c 'coordd recover --data-dir /data "$@" >&2; echo $?' sh "${@:2}")
     [[ $status != [12] ]] || set_state "$before"
     [ "$status" = 0 ] || fail "$1 was not recovered"
-    for pod in "${pods[@]}"; do
-        [ "$pod" != "$1" ] || continue
-        set_aside "$pod"
-        rejoin "$pod"
-    done
+    for pod in "${pods[@]}"; do [ "$pod" = "$1" ] || set_aside "$pod"; done
     set_state stopped
 }
 
@@ -245,9 +241,9 @@ case $command:$#:${1:-} in
 backups:0:) with_backups 'ls -ltr -- *.backup' ;;
 download:[12]:*) download "$1" "${2:-}" ;;
 secrets:[1-9]*) secrets "$@" ;;
-stop:0: | start:0: | restore:1:* | inspect:0: | recover:[1-9]* | rotate:2:accept | rotate:2:switch | rotate:2:finish)
+stop:0: | start:0: | restore:1:* | inspect:0: | recover:[1-9]* | move-away:1:* | rotate:2:accept | rotate:2:switch | rotate:2:finish)
     find_pods
-    "$command" "$@"
+    "${command/-/_}" "$@"
     ;;
 *) usage ;;
 esac

@@ -12,6 +12,7 @@ from tests.support.node import TOP, Node, binary
 KUBECTL = r'''#!/usr/bin/env bash
 case "$*" in
 *.spec.replicas*) echo 3 ;;
+*.initContainers*) echo maintenance ;;
 *.env*) echo COORDD_CLUSTER_SECRET_FILE ;;
 "get configmap"*) cat state ;;
 "patch configmap"*) grep -oE 'stopped|unfinished' <<<"$*" >state ;;
@@ -56,7 +57,7 @@ def test_an_interrupted_recovery_cannot_start_two_clusters(tmp_path: Path, step:
     operate("recover", "coordd-1")
     operate("start")
     assert list(Path("coordd-2").glob(".before-*/log")) and not Path("coordd-2/log").exists()
-    assert Path("coordd-2/rejoin").exists() and not Path("coordd-1/rejoin").exists()
+    assert Path("coordd-1/log").exists()
 
 
 def test_the_old_cluster_starts_after_a_rejected_recovery() -> None:
@@ -66,16 +67,15 @@ def test_the_old_cluster_starts_after_a_rejected_recovery() -> None:
     operate("start")
 
 
-@pytest.mark.parametrize("command", [["restore", "kubectl"], ["recover", "coordd-0"]])
-def test_an_image_that_cannot_rejoin_changes_no_data(command: list[str]) -> None:
-    Path("coordd").write_text("#!/bin/sh\ncase $* in *--rejoin*) exit 2 ;; esac\n", "ascii")
-    Path("coordd").chmod(0o755)
-    Path("coordd-1/log").mkdir()
-    assert "operate.sh of that release" in operate(*command, fails=True)
-    assert Path("coordd-1/log").exists() and Path("state").read_text("ascii") == "stopped"
+def test_only_the_named_pod_loses_its_data() -> None:
+    for volume in "coordd-1", "coordd-2":
+        Path(volume, "log").mkdir()
+    assert "is not one of the pods" in operate("move-away", "backups", fails=True)
+    operate("move-away", "coordd-2")
+    assert Path("coordd-1/log").exists() and list(Path("coordd-2").glob(".before-*/log")) and not Path("coordd-2/log").exists()
 
 
-def test_the_backup_of_a_cluster_that_restarted_empty_is_not_the_default() -> None:
+def test_the_backup_of_a_recreated_cluster_is_not_the_default() -> None:
     for age, name in enumerate(["aa-2", "aa-1"]):
         Path(f"backups/coordd-{name}.backup").write_text(name, "ascii")
         os.utime(f"backups/coordd-{name}.backup", (0, 1000 - age))
