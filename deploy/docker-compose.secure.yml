@@ -13,6 +13,7 @@ x-settings: &settings
 services:
   # Only your user can read SECRETS_DIR, so this service copies the files of each container into a volume that the
   # container's user owns. No container receives the key of a CA or of another node.
+  # The first start is the one that finds no secrets of either file in the volumes.
   secret:
     user: "0:0"
     cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
@@ -23,14 +24,25 @@ services:
           install -d -o "$$3" -g "$$3" -m 0700 "/volumes/$$2"
           install -C -o "$$3" -g "$$3" -m 0600 "/secrets/$$1"/* "/volumes/$$2"
         }
+        [ "$$(ls -A /etc/coordd)$$(ls -A /volumes/n1)" ] || touch /etc/coordd/may-init
+        touch /etc/coordd/secured
         for node in n1 n2 n3; do copy $$node $$node 7400; done
+        install -C -o 7400 -g 7400 -m 0600 /secrets/n1/clients.pem /secrets/n1/admin-token /volumes/init
         copy clients/prometheus prometheus 65534
     volumes:
       - "${SECRETS_DIR:?set it to the directory that deploy/secrets.sh has filled}:/secrets:ro"
       - n1-secrets:/volumes/n1
       - n2-secrets:/volumes/n2
       - n3-secrets:/volumes/n3
+      - init-secrets:/volumes/init
       - prometheus-secrets:/volumes/prometheus
+
+  init:
+    environment:
+      COORDD_ENDPOINTS: https://n1:7400
+      COORDD_CA: /etc/coordd-client/clients.pem
+      COORDD_TOKEN_FILE: /etc/coordd-client/admin-token
+    volumes: ["init-secrets:/etc/coordd-client:ro"]
 
   n1: {environment: *settings, volumes: ["n1-secrets:/etc/coordd:ro"]}
   n2: {environment: *settings, volumes: ["n2-secrets:/etc/coordd:ro"]}
@@ -46,4 +58,5 @@ volumes:
   n1-secrets:
   n2-secrets:
   n3-secrets:
+  init-secrets:
   prometheus-secrets:

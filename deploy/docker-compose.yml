@@ -21,6 +21,7 @@ x-node: &node
   logging: {driver: json-file, options: {max-size: 10m, max-file: "3"}}
   depends_on:
     secret: {condition: service_completed_successfully}
+    init: {condition: service_started} # The first start uses up may-init, even if it names only the nodes.
 
 x-settings: &settings
   COORDD_PEER_LISTEN: "0.0.0.0:7401"
@@ -31,32 +32,52 @@ x-settings: &settings
 x-helper: &helper
   image: "${COORDD_IMAGE:-coordd}"
   pull_policy: never
-  network_mode: none
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   tmpfs: [/data]
 
 services:
-  # Makes the secret that the nodes share, once, and ends.
+  # Creates the secret that the nodes share, once. Only that run leaves the file may-init, so nodes that have lost
+  # their volumes never get a new, empty cluster.
   secret:
     <<: *helper
+    network_mode: none
     build: {context: .., dockerfile: deploy/Dockerfile, args: {COMMIT: "${COMMIT:-}", COORDD_IMAGE: "${COORDD_IMAGE:-}"}}
     entrypoint: [sh, -euc]
     command:
       - |
         cd /etc/coordd
         [ -s cluster-secret ] && exit
+        [ "$$(ls -A)" ] || touch may-init
         umask 077
         head -c 32 /dev/urandom | base64 >new
         mv new cluster-secret
     volumes: ["secret:/etc/coordd"]
 
+  # Creates the cluster at the first start, and does nothing afterwards.
+  init:
+    <<: *helper
+    entrypoint: [sh, -euc]
+    command:
+      - |
+        [ -e /etc/coordd/may-init ] || exit 0
+        coordd init --wait 2m
+        rm -f /etc/coordd/may-init
+        sync /etc/coordd
+    environment: {COORDD_ENDPOINTS: "http://n1:7400"}
+    healthcheck: {disable: true}
+    volumes: ["secret:/etc/coordd"]
+    depends_on:
+      secret: {condition: service_completed_successfully}
+
   # For it `up` waits until the nodes serve requests.
   ready:
     <<: *helper
+    network_mode: none
     entrypoint: ["true"]
     depends_on:
+      init: {condition: service_completed_successfully}
       n1: {condition: service_healthy}
       n2: {condition: service_healthy}
       n3: {condition: service_healthy}

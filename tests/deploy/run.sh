@@ -121,7 +121,7 @@ image() { # The build arguments equal those of Compose, so that its build finds 
 }
 
 # A Debian 12 that boots and has the release installed. /newer.deb is a package from plain cpack to upgrade to.
-# The three libraries are for the old version that one test installs by hand.
+# The libraries are for the old versions that two tests install.
 machine() {
     local root=$ENGINE_DIR/machine packages="/coordd.deb systemd-sysv dbus libh2o-evloop0.13 libjansson4 liblmdb0 libnghttp2-14 libyaml-0-2 libzstd1"
     rm -rf "$root" && cp -a "$ENGINE_DIR/bookworm" "$root" && cp "$ENGINE_DIR"/release/coordd_*_amd64.deb "$root/coordd.deb" &&
@@ -188,15 +188,18 @@ bash $engine down
 
 step "creating a Debian that boots" machine
 step "building and installing a clone" installed
-commit=$(head -n 1 tests/released/versions.txt)
-step "building the first released version" \
-    bash tests/cluster/released.sh "$PWD" "$commit" "$ENGINE_DIR/released" "$ENGINE_DIR/builds/amd64/h2o"
+released=''
+for commit in $(head -n 1 tests/released/versions.txt) $(tail -n 1 tests/released/versions.txt); do
+    step "building the release $commit" \
+        bash tests/cluster/released.sh "$PWD" "$commit" "$ENGINE_DIR/released" "$ENGINE_DIR/builds/amd64/h2o"
+    released+=:$ENGINE_DIR/released/$commit/build/coordd
+done
 if [ ! -e "$ENGINE_DIR/programs" ] && command -v micromamba >/dev/null; then
     step "installing a Kubernetes API server" programs
 fi
 
 # These tests use fixed ports, so they run in the engine's own network.
 bash $engine up
-run_tests bash $engine in env "TEST_RELEASED=$ENGINE_DIR/released/$commit/build/coordd" \
-    "${pytest[@]}" --durations=10 tests/deploy/test_{compose,compose_secure,kubernetes,monitoring,package,readme}.py
+run_tests bash $engine in env "TEST_RELEASED=${released#:}" \
+    "${pytest[@]}" --durations=10 tests/deploy/test_{compose,compose_init,compose_secure,kubernetes,monitoring,package,readme}.py
 [ $failed -eq 0 ]

@@ -7,9 +7,11 @@ import os
 import re
 import shutil
 import subprocess
+import time
 
 import pytest
 
+from tests.deploy.conftest import code_blocks
 from tests.deploy.released_files import released_deploy
 from tests.etcd.programs.control_plane import Component
 from tests.etcd.programs.kubernetes import PACKAGES, TOKEN, ApiServer
@@ -45,6 +47,16 @@ def get(api, kind, name):
     return json.loads(api.kubectl("get", kind, name, "-o", "json"))
 
 
+def permit(api, name):
+    """Returns the variable that the job NAME-init would get if it started now."""
+    return api.kubectl("get", "configmap", f"{name}-init", "--ignore-not-found", "-o", "jsonpath={.data.until}")
+
+
+def may_init(api, name):
+    job = api.kubectl("get", "job", f"{name}-init", "--ignore-not-found", "-o", "name")
+    return bool(job) and int(permit(api, name) or 0) > time.time()
+
+
 def environment(container, name, ports, secrets):
     """Returns the container's variables, with local paths and loopback addresses."""
     variables = {}
@@ -60,7 +72,8 @@ def environment(container, name, ports, secrets):
 @pytest.mark.parametrize("release, values", [("coordd", "etcd=true"),
                                              ("open-coordd", "tls=false,accessControl=false,zookeeper=true")])
 def test_the_pods_form_a_cluster_and_the_job_backs_it_up(api, tmp_path, release, values):
-    install(api, release, f"label=production,settings.ui=false,{values}")
+    helm(api, "install", release, CHART, f"--set=image=coordd,label=production,settings.ui=false,{values}")
+    (init,) = get(api, "job", f"{release}-init")["spec"]["template"]["spec"]["containers"]
     for name, content in get(api, "secret", release)["data"].items():
         (tmp_path / name).write_bytes(base64.b64decode(content))
         (tmp_path / name).chmod(0o440)
@@ -82,7 +95,10 @@ def test_the_pods_form_a_cluster_and_the_job_backs_it_up(api, tmp_path, release,
             stack.push(node)
         port = ports[f"{release}-0"]["7400"]
         hook = [word.replace("/7400", f"/{port}") for word in pod["lifecycle"]["preStop"]["exec"]["command"]]
-        until(lambda: execute(pod, "coordd", "put", "a", "b").returncode == 0, "the cluster serves", 120, 0.2)
+        for no_permit in "", "0", str(int(time.time()) - 1):
+            assert "only the installation" in execute(init, *init["command"], PERMITTED_UNTIL=no_permit).stdout
+        assert "Created cluster" in execute(init, *init["command"], PERMITTED_UNTIL=permit(api, release)).stdout
+        assert execute(pod, "coordd", "put", "a", "b").returncode == 0
         until(lambda: execute(pod, *hook).returncode == 0, "a node can stop", 120)
         assert "production" in execute(pod, "coordd", "status").stdout
         assert execute(pod, "coordd", "call", "lock.list", COORDD_TOKEN_FILE="").returncode == (4 if release == "coordd" else 0)
@@ -109,8 +125,47 @@ def test_secrets_and_backups_survive_an_upgrade_and_a_reinstallation(api):
     assert get(api, "secret", "coordd-kept")["data"] == secret
 
 
+@pytest.mark.parametrize("release, flags", [("hooks", []), ("no-hooks", ["--no-hooks"])])
+def test_no_upgrade_rollback_or_reinstallation_may_create_a_cluster(api, release, flags):
+    name, values = f"coordd-{release}", "--set=image=coordd,skipCheck=true"
+    helm(api, "install", release, CHART, values)
+    assert may_init(api, name)
+    for command in (["upgrade", release, CHART, values, "--set=init=true"], ["rollback", release, "1"],
+                    ["rollback", release, "2"], ["rollback", release, "3"], ["upgrade", release, CHART, values]):
+        helm(api, *command, *flags)
+        assert not may_init(api, name), command
+    for more, expected in ([], False), (["--set=init=true"], True), ([], False):
+        helm(api, "uninstall", release)
+        notes = helm(api, "install", release, CHART, values, *more)
+        assert may_init(api, name) == expected != ("coordd init" in notes)
+
+
+@pytest.mark.parametrize("release, values, expected", [
+    ("own", "existingSecret=mine", False), ("declared", "existingSecret=mine,init=true", True), ("off", "init=false", False),
+    ("joining", "settings.join=other:7401", False), ("volumes", "replicas=3", False)])
+def test_which_installation_creates_a_cluster(api, release, values, expected):
+    if release == "volumes":
+        api("POST", "/api/v1/namespaces/test/persistentvolumeclaims", {"metadata": {"name": "data-coordd-volumes-0"}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+    helm(api, "install", release, CHART, f"--set=image=coordd,{values}")
+    assert may_init(api, f"coordd-{release}") == expected
+
+
+def test_the_manifest_creates_its_job_only_with_its_secret(api):
+    api.kubectl("create", "namespace", "once")
+    kubectl = (f"{api.programs}/kubectl --kubeconfig=/dev/null --cache-dir={api.directory}/cache --server={api.url} "
+               f"--certificate-authority={api.certificate} --token={TOKEN} --namespace=once")
+    commands = code_blocks("kubernetes/README.md", "The manifest")[0].replace("kubectl", kubectl)
+    for expected in 1, 0:
+        run("bash", "-ec", f"cd '{TOP}'\n{commands}")
+        assert api.kubectl("delete", "--namespace=once", "jobs", "--all", "-o", "name").count("coordd-init") == expected
+    for file in "plain.yaml", "secure.yaml":
+        with pytest.raises(AssertionError, match="generate name with apply"):
+            api.kubectl("apply", "-f", TOP / "deploy" / "kubernetes" / "init" / file)
+
+
 def test_all_pods_meet_the_restricted_security_standard(api, tmp_path):
-    values = "--set=image=coordd,replicas=1,existingSecret=mine,storage.className=fast"
+    values = "--set=image=coordd,replicas=1,existingSecret=mine,init=true,storage.className=fast"
     helm(api, "lint", "--strict", CHART, values)
     (tmp_path / "chart.yaml").write_text(helm(api, "template", "strict", CHART, values))
     plain = TOP / "deploy" / "kubernetes"
@@ -141,7 +196,7 @@ def test_monitoring_selects_the_nodes_and_has_every_alert(api):
 def test_the_manifest_is_generated_from_the_chart(tmp_path):
     plain = TOP / "deploy" / "kubernetes"
     run("env", f"PATH={from_conda('kubernetes-helm=4.2.0')}:{os.environ['PATH']}", "bash", plain / "generate.sh", tmp_path)
-    for name in "coordd.yaml", "backup.yaml":
+    for name in "coordd.yaml", "backup.yaml", "init/plain.yaml", "init/secure.yaml":
         assert (plain / name).read_text() == (tmp_path / name).read_text(), "run deploy/kubernetes/generate.sh"
 
 
@@ -152,7 +207,7 @@ def test_the_released_chart_can_be_upgraded(api, tmp_path, flag):
     install(api, flag, "commonLabels.team=a,podLabels.tier=b", f"--{flag}")
     spec = get(api, "statefulset", f"coordd-{flag}")["spec"]
     assert spec["minReadySeconds"] == 35 and "topologySpreadConstraints" not in spec["template"]["spec"]
-    assert get(api, "secret", f"coordd-{flag}")["data"] == secret
+    assert get(api, "secret", f"coordd-{flag}")["data"] == secret and not may_init(api, f"coordd-{flag}")
 
 
 def test_rendered_upgrades_apply_and_fit_where_the_released_pods_did(api, tmp_path):
@@ -164,6 +219,7 @@ def test_rendered_upgrades_apply_and_fit_where_the_released_pods_did(api, tmp_pa
 
     released = apply(released_deploy(tmp_path) / "helm" / "coordd", "old")
     assert [apply(CHART, image) for image in ("new", "newer")] == [released] * 2
+    assert not may_init(api, "coordd-rendered")
 
 
 @pytest.mark.parametrize("file", ["admin-token", "tls.pem", "peer.pem"])

@@ -63,8 +63,8 @@ def test_the_api_server_finds_errors(api):
 
 
 def test_the_secret_is_made_as_the_readme_says(api):
-    line = re.search("^head -c 32 .*", (MANIFEST.parent / "README.md").read_text(encoding="utf-8"), re.M)[0]
-    run("bash", "-euo", "pipefail", "-c", line.replace("kubectl", " ".join([str(PROGRAMS / "kubectl"), *SERVER])))
+    commands = code_blocks("kubernetes/README.md", "The manifest")[0]
+    run("bash", "-euo", "pipefail", "-c", commands.replace("kubectl", " ".join([str(PROGRAMS / "kubectl"), *SERVER])), cwd=TOP)
     secret = json.loads(kubectl("get", "secret", "coordd", "-o", "json"))["data"]["cluster-secret"]
     assert len(base64.b64decode(secret)) == 45
 
@@ -98,6 +98,15 @@ class Pods:
                *[f"-e{key}={value}" for key, value in self.environment(name).items()],
                self.container["image"])
 
+    def run_job(self, file):
+        """Runs the container of a job in deploy/kubernetes/init."""
+        job = json.loads(kubectl("create", "--dry-run=server", "-o", "json", "-f", str(MANIFEST.parent / "init" / file)))
+        (container,) = job["spec"]["template"]["spec"]["containers"]
+        docker("run", "--rm", "--network", NETWORK, "--read-only",
+               *[f"-v{self.secret}:{mount['mountPath']}:ro" for mount in container.get("volumeMounts", [])],
+               *[f"-e{row['name']}={row['value']}" for row in container["env"]], container["image"], *container["args"],
+               timeout=120)
+
     def address(self, name):
         return inspect(name, f'(index .NetworkSettings.Networks "{NETWORK}").IPAddress')
 
@@ -129,7 +138,7 @@ def test_its_pods_are_a_cluster(engine, stateful_set, tmp_path):
     tmp_path.chmod(0o755)
     (tmp_path / "cluster-secret").write_text("0123456789abcdef0123", encoding="ascii")
     (tmp_path / "cluster-secret").chmod(0o444)
-    check_cluster(Pods(stateful_set, tmp_path))
+    check_cluster(Pods(stateful_set, tmp_path), "plain.yaml")
 
 
 @pytest.mark.usefixtures("prometheus_image")
@@ -164,7 +173,7 @@ def test_its_pods_are_a_cluster_with_tls_and_access_control(engine, stateful_set
                   f"the metrics of {name} are protected")
         check_prometheus(job, secrets / "clients" / "prometheus")
 
-    check_cluster(pods, check_access)
+    check_cluster(pods, "secure.yaml", check_access)
 
 
 def check_prometheus(job, files):
@@ -178,7 +187,7 @@ def check_prometheus(job, files):
         docker("rm", "-f", "-v", "coordd-test-prometheus", check=False)
 
 
-def check_cluster(pods, check_more=lambda: None):
+def check_cluster(pods, init_job, check_more=lambda: None):
     """Checks the probes and the preStop hook, also while a node is missing."""
     assert pods.container["image"] == IMAGE
 
@@ -189,6 +198,7 @@ def check_cluster(pods, check_more=lambda: None):
     try:
         for name in NAMES:
             pods.start(name)
+        pods.run_job(init_job)
         all_ready()
         docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://coordd.default.svc:7400")
         docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://coordd-1.coordd-nodes:7400")

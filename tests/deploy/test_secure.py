@@ -36,6 +36,8 @@ def test_a_cluster_runs_with_the_files_and_the_settings(tmp_path):
         def status(who, method, path, body=None):
             return https(secrets, "127.0.0.1", ports[0], who, method, path, body)[0]
 
+        run(binary(), "init", "--wait", "2m", "--endpoints", f"https://127.0.0.1:{ports[0]}", "--ca", f"{secrets}/clients.pem",
+            "--token-file", f"{secrets}/admin-token")
         policy = {"rules": [{"path": "/metrics", "may": ["read"]}]}
         until(lambda: status("admin", "PUT", "/v1/auth/policies/cert:prometheus", policy) == 200, "the cluster serves", 120, 0.1)
         until(lambda: status(None, "GET", "/metrics") == 401, "the metrics are protected")

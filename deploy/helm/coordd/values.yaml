@@ -3,6 +3,8 @@ image: ""
 imagePullSecrets: []
 # 1, 3, 5 or 7. Remove the members from the cluster before you reduce this.
 replicas: 3
+# Whether `helm install` creates a new, empty cluster. By default, it does only if it generates the secrets. An upgrade never does.
+init: null
 # A name such as "production", which the console and the command line show.
 label: ""
 # Further settings of `coordd serve`, such as {log-format: json}. An empty string removes a setting.

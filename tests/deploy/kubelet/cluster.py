@@ -48,7 +48,7 @@ def private_network() -> Iterator[None]:
 def add_volumes(api: ApiServer) -> None:
     api("POST", "/apis/storage.k8s.io/v1/storageclasses", {
         "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
-        "provisioner": "kubernetes.io/no-provisioner", "allowVolumeExpansion": True})
+        "provisioner": "kubernetes.io/no-provisioner", "allowVolumeExpansion": True, "volumeBindingMode": "WaitForFirstConsumer"})
     machine = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["guest"]}]}
     for number in range(guest.VOLUMES):
         api("POST", "/api/v1/persistentvolumes", {"metadata": {"name": f"volume-{number}"}, "spec": {

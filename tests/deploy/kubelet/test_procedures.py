@@ -109,6 +109,64 @@ def undisturbed_clients(operator):
         assert writer.result() < 10 and [holder.process.poll() for holder in holders] == [None, None]
 
 
+@pytest.fixture
+def own_namespace(operator, request):
+    """For a case that does not use the shared installation."""
+    name = request.node.name.replace("_", "-")[:20].rstrip("-")
+    operator(f"kubectl create namespace {name}; kubectl config set-context --current --namespace={name}")
+    yield
+    operator("""kubectl delete statefulset,job --all; kubectl delete pod --all --grace-period=1
+        kubectl config set-context --current --namespace=default""")
+
+
+def lose_all_volumes(operator):
+    operator("kubectl delete pvc data-coordd-{0,1,2} --wait=false; kubectl delete pod coordd-{0,1,2} --grace-period=1")
+
+
+def check_that_no_cluster_exists(operator):
+    """A job that runs `coordd init` completes only after a cluster serves."""
+    operator("for job in $(kubectl get jobs -o name); do kubectl wait --for=condition=Complete --timeout=5m $job; done")
+    for number in range(3):
+        health = f"kubectl exec coordd-{number} -- coordd health 2>&1 || true"
+        until(lambda health=health: "has no data" in operator(health), f"coordd-{number} waits", 300, 2)
+
+
+@pytest.mark.usefixtures("own_namespace")
+def test_helm_creates_a_cluster_only_at_its_first_installation(operator):
+    replace, _, init, move_away = manual("Replace lost volumes")
+    install = f"helm install coordd deploy/helm/coordd --set image={NEW},minReadySeconds=0"
+    operator(f"{install} --wait --timeout 9m")
+    operator.connect()
+    operator.call("PUT", "/v1/kv/kept", "first")
+    operator("kubectl wait --for=condition=Complete --timeout=3m job/coordd-init")
+    for commands in "kubectl delete pod coordd-{0,1,2} --grace-period=1", replace, move_away:
+        operator(commands)
+        operator.check()
+
+    lose_all_volumes(operator)
+    operator("helm upgrade coordd deploy/helm/coordd --reset-then-reuse-values; helm rollback coordd 1")
+    check_that_no_cluster_exists(operator)
+    assert "only the installation" in operator("kubectl logs job/coordd-init")
+    operator(f"helm uninstall coordd; kubectl delete pod --all --grace-period=1; {install}")
+    check_that_no_cluster_exists(operator)
+    assert "Created cluster" in operator(init)
+    operator.connect()
+    until(lambda: operator.request("GET", "/v1/kv/kept")[0] == 404, "the cluster is empty", pause_s=1)
+
+
+@pytest.mark.usefixtures("own_namespace")
+def test_the_manifest_creates_a_cluster_only_with_its_secret(operator):
+    install, ready = manual("The manifest")[0], "kubectl rollout status statefulset/coordd"
+    operator(f"sed -i 's|image: coordd|image: {NEW}|' deploy/kubernetes/{{coordd,init/plain}}.yaml\n{install}{ready}")
+    operator("kubectl wait --for=condition=Complete --timeout=3m job --all; kubectl delete job --all")
+    operator("kubectl exec coordd-2 -- coordd put kept first")
+    lose_all_volumes(operator)
+    operator(install)
+    check_that_no_cluster_exists(operator)
+    operator(f"kubectl delete secret coordd\n{install}{ready}")
+    assert "first" not in operator("kubectl exec coordd-2 -- coordd get kept", fails=True)
+
+
 def test_upgrade_from_the_released_chart_and_roll_back(operator, tmp_path):
     upgrade, roll_back, _ = manual("Upgrade and roll back")
     operator(f"helm install coordd {released_deploy(tmp_path)}/helm/coordd --set image={OLD},etcd=true")
@@ -177,7 +235,7 @@ def test_restore_a_scheduled_backup(operator):
 
 
 def test_recover_from_one_survivor(operator):
-    replace, recover = manual("Replace lost volumes")
+    replace, recover, *_ = manual("Replace lost volumes")
     operator("kubectl delete pvc data-coordd-0 --wait=false\n"
              + replace.replace("pod coordd-2", "pod coordd-0 coordd-2 --grace-period=1"))
     stop, rest = recover.split("\n", 1)
@@ -221,7 +279,7 @@ def test_an_arbitrary_user_with_separate_certificates_and_a_backup_token(operato
             kubectl create secret generic coordd-${{port%:*}} \
                 --from-file=tls.crt=${{port%:*}}.pem,tls.key=${{port%:*}}.key,ca.crt=${{port#*:}}.pem
         done
-        helm template coordd deploy/helm/coordd --no-hooks --set image={NEW},replicas=1,openshift=true \
+        helm template coordd deploy/helm/coordd --set image={NEW},replicas=1,openshift=true,init=true,skipCheck=true \
             --set podSecurityContext.runAsUser=1000680000,podSecurityContext.fsGroup=1000680000 \
             --set certManager.clientIssuer.name=a,certManager.peerIssuer.name=b,backup.tokenSecret=backup \
             --set 'backup.pipe=cat >/tmp/copy; coordd restore /tmp/copy --data-dir /tmp/data; echo "$WORD" >&2' \
@@ -238,8 +296,9 @@ def test_an_arbitrary_user_with_separate_certificates_and_a_backup_token(operato
 
 def test_apply_the_manifest_over_the_released_one(operator, tmp_path):
     install = manual("The manifest")[0]
+    without_job = re.sub(" &&\n.*", "", install)
     operator("kubectl create namespace plain; kubectl config set-context --current --namespace=plain")
-    for deploy, image, commands in ((released_deploy(tmp_path), OLD, install), (TOP / "deploy", NEW, install.splitlines()[-1])):
+    for deploy, image, commands in ((released_deploy(tmp_path), OLD, without_job), (TOP / "deploy", NEW, install)):
         operator(f"""sed 's|image: coordd|image: {image}|' '{deploy}/kubernetes/coordd.yaml' >deploy/kubernetes/coordd.yaml
             {commands}
             kubectl rollout status statefulset/coordd

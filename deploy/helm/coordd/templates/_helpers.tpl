@@ -32,6 +32,22 @@ metadata: {{- toYaml . | nindent 2 }}
 
 {{- define "coordd.keep" }}{helm.sh/resource-policy: keep, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}{{ end }}
 
+{{/* A service mesh's sidecar would keep a job from finishing. */}}
+{{- define "coordd.jobPodMetadata" -}}
+{{- include "coordd.podMetadata" (list . dict (dict "sidecar.istio.io/inject" "false" "linkerd.io/inject" "disabled")) }}
+{{- end }}
+
+{{/* Not empty if this run creates the cluster. By default, only the installation that generates the secrets does. */}}
+{{- define "coordd.createsCluster" -}}
+{{- $name := include "coordd.name" . }}
+{{- if not .Release.IsInstall }}
+{{- else if kindIs "bool" .Values.init }}{{ ternary "yes" "" .Values.init }}
+{{- else if or .Values.existingSecret .Values.settings.join }}
+{{- else if lookup "v1" "Secret" .Release.Namespace $name }}
+{{- else if lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print "data-" $name "-0") }}
+{{- else }}yes{{ end }}
+{{- end }}
+
 {{- define "coordd.scheme" }}{{ ternary "https" "http" .Values.tls }}{{ end }}
 
 {{/* Takes the context and a name in its namespace. Returns all forms of that name, separated by commas. */}}

@@ -29,8 +29,7 @@ spec:
   activeDeadlineSeconds: 280
   ttlSecondsAfterFinished: 86400
   template:
-    {{- /* A service mesh's sidecar would keep the job from finishing. */}}
-    {{- include "coordd.podMetadata" (list . dict (dict "sidecar.istio.io/inject" "false" "linkerd.io/inject" "disabled")) | indent 4 }}
+    {{- include "coordd.jobPodMetadata" . | indent 4 }}
     spec:
       {{- include "coordd.pod" . | nindent 6 }}
       restartPolicy: Never
