@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "coord/primitive/kv/kv_last_change.h"
 #include "coord/primitive/kv/kv_revision.h"
 #include "coordd/watch/discovery.h"
@@ -274,8 +275,11 @@ static void open_keys(struct watches *watches, struct call *call, const struct w
     const struct watch_scope *scope = &request->scopes[0];
     uint64_t floor = events_floor(rows), applied = watches->view.applied;
     if (call->work.since_given && !watch_keys_can_start(rows, scope->path, scope->prefix, call->work.since)) {
-        refuse(watches, call, OUTCOME_REVISION_GONE,
-               &(struct watch_refused){watch_keys_oldest(rows), applied}, (struct slice){0});
+        uint64_t oldest = watch_keys_oldest(rows);
+        if (events_lost(rows, call->work.since))
+            oldest = larger(oldest, history_floor_for(rows, call->work.since));
+        refuse(watches, call, OUTCOME_REVISION_GONE, &(struct watch_refused){oldest, applied},
+               (struct slice){0});
         return;
     }
     struct watcher *watcher = watcher_new(watches, call, request);
@@ -305,10 +309,20 @@ static bool is_untold_lease(struct watches *watches, struct call *call, const st
     return true;
 }
 
+static void refuse_gone(struct watches *watches, struct call *call)
+{
+    struct rows *rows = watches->view.rows;
+    struct watch_refused refused = {history_floor_for(rows, call->work.since), watches->view.applied};
+    const char *detail = events_lost(rows, call->work.since)
+                             ? "this revision is from an earlier cluster; start a new watch with initial=true"
+                             : "the events after this revision were trimmed from the history; start a new "
+                               "watch with initial=true";
+    refuse(watches, call, OUTCOME_REVISION_GONE, &refused, slice_text(detail));
+}
+
 void watches_open(struct watches *watches, struct call *call)
 {
     struct watch_request request = {0};
-    uint64_t floor = events_floor(watches->view.rows), applied = watches->view.applied;
     call->work.operation->watch(&call->arena, call->work.args, &request);
     bool gone = call->work.since_given && request.scope_count &&
                 !history_is_complete(watches->view.rows, request.scopes[0].path, request.scopes[0].prefix,
@@ -320,16 +334,14 @@ void watches_open(struct watches *watches, struct call *call)
         open_keys(watches, call, &request);
     } else if (is_untold_lease(watches, call, &request.scopes[0])) {
         return;
-    } else if (call->work.since_given && call->work.since > applied) {
+    } else if (call->work.since_given && call->work.since > watches->view.applied) {
         polls_ahead(watches, call);
     } else if (request.selections.count) {
         discovery_open(watches, call, &request);
     } else if (call->request.event_source && (gone || cut)) {
         watches_open_anew(watches, call);
     } else if (gone) {
-        refuse(watches, call, OUTCOME_REVISION_GONE, &(struct watch_refused){floor, applied},
-               SLICE("the events after this revision were trimmed from the history; start a new watch with "
-                     "initial=true"));
+        refuse_gone(watches, call);
     } else {
         CHECK(request.scope_count == 1 && request.scopes[0].path.size <= EVENT_PATH_MAX);
         add(watches, call, &request, false);

@@ -66,8 +66,10 @@ ADVICE(PRECONDITION_FAILED,
 ADVICE(GUARDED,
        "A guard on the key's prefix accepts only writes with a current token of a certain lock or election.",
        "Acquire the guard's lock or leadership, and send its token in the `Coord-Fence` header.")
-ADVICE(REVISION_GONE, "The events or old values of the requested revision have been trimmed.",
-       "Read the current state again, and continue from the revision of that response.")
+ADVICE(
+    REVISION_GONE,
+    "The events or old values of the requested revision have been trimmed, or it is from an earlier cluster.",
+    "Read the current state again, and continue from the revision of that response.")
 ADVICE(REVISION_AHEAD, "The cluster has not reached the requested revision.",
        "Use a revision that this cluster has returned.")
 ADVICE(TOO_MANY_KEYS, "The request matches more keys than one request may process. Nothing was changed.",

@@ -208,8 +208,28 @@ def test_a_revision_still_to_come(client, watch, base):
 
 
 def test_a_revision_that_does_not_come(client, watch):
-    status, problem = watch("/v1/watch?since=1000000000").refusal()
+    status, problem = watch(f"/v1/watch?since={2**53 - 1}").refusal()
     assert (status, problem["code"], problem["retryable"]) == (503, "min_revision_ahead", True)
+
+
+@pytest.mark.parametrize("since", [0, 1])
+def test_a_new_cluster_has_its_whole_history(own_node, watch, since):
+    node = own_node()
+    revision = put(node, "a")
+    assert told(watch(f"/v1/watch?prefix=/kv/&since={since}", at=node).events(1)) == [("put", "/kv/a", revision)]
+
+
+def test_a_revision_of_an_earlier_cluster(own_node, watch):
+    earlier = put(own_node(), "a")
+    node = own_node()
+    revision = put(node, "a")
+    for since in 2, earlier:
+        status, problem = watch(f"/v1/watch?since={since}", at=node).refusal()
+        assert (status, problem["code"]) == (410, "revision_gone") and "earlier cluster" in problem["detail"]
+        assert earlier < problem["oldest"] < revision
+    assert watch(f"/v1/watch?prefix=/kv/&since={problem['oldest']}", at=node).events(1)[0]["revision"] == revision
+    status, _, problem = node.request("GET", f"/v1/kv/a?at={earlier}")
+    assert status == 410 and earlier < problem["oldest"] < revision
 
 
 # -- the present state first

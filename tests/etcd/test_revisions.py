@@ -5,6 +5,7 @@ import pytest
 from tests.etcd.client import prefix_range
 from tests.etcd.servers import metric
 from tests.support.etcd_keys import put
+from tests.support.etcd_watches import events, watch
 from tests.support.node import until
 from tests.support.short_history import shorten_history
 from tests.support.releases import RELEASES, needs_released, run
@@ -34,6 +35,20 @@ def test_only_a_change_of_keys_advances_the_revision(client, prefix):
     assert "future" in client.error("Range", key=prefix, revision=written + 1).message
     assert "future" in client.error("Compact", revision=written + 1).message
     assert client.call("LeaseRevoke", ID=lease).header.revision > written
+
+
+def test_a_new_cluster_has_its_whole_history_but_no_revision_of_an_earlier_one(own_node):
+    earlier = own_node().gateway().put(b"a")
+    with own_node().grpc() as client:
+        written = client.put(b"a")
+        assert not client.call("Range", key=b"a", revision=1).kvs
+        assert "compacted" in client.error("Range", key=b"a", revision=earlier).message
+        with watch(client, key=b"a", start_revision=earlier + 1) as stream:
+            canceled = stream.receive()
+            assert canceled.canceled and earlier + 1 < canceled.compact_revision <= written
+        for start in 1, 2, canceled.compact_revision:
+            with watch(client, key=b"a", start_revision=start) as stream:
+                assert events(stream, 1)[0].kv.mod_revision == written
 
 
 def test_an_event_at_the_compacted_revision_has_no_previous_version(any_client, prefix):
