@@ -15,6 +15,8 @@ import { read, redraw } from "./store.js";
 
 export const PAGE_SIZE = 100;
 export const LARGEST_PAGE = 1000;
+/** These columns fit a token, revision or task ID of 15 digits, and a lease ID. */
+export const ID_WIDTH = 145, LEASE_WIDTH = 160;
 const FLEXIBLE_MIN_WIDTH = 150;
 const WIDE = 180;
 

@@ -12,12 +12,20 @@ async function checkText(page) {
   assert.deepEqual(await page.locator(".problem").allInnerTexts(), [], page.url());
 }
 
+/** The end of a token, revision or ID is the part that differs from the next one. */
+async function checkNumbersAreWhole(page) {
+  const cut = await page.locator("td").evaluateAll((cells) =>
+    cells.filter((cell) => /^(\d{13,}|L[0-9a-f]{15,})$/.test(cell.textContent) && cell.scrollWidth > cell.clientWidth).map((cell) => cell.dataset.label));
+  assert.deepEqual(cut, [], page.url());
+}
+
 async function checkAllPages(t, colorScheme) {
   const page = await t.newTab();
   await page.emulateMedia({ colorScheme });
   for (const route of await routes(t)) {
     await t.visit(page, route);
     await checkText(page);
+    await checkNumbersAreWhole(page);
     await t.checkAccessibility(page);
   }
   await t.visit(page, "locks/db%2Fmigrate");

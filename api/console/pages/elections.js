@@ -5,7 +5,7 @@ import { badge, brief, copyable, count, duration, name, time } from "../format.j
 import { empty, facts, filter, heading, loaded, objectHeading, panel } from "../layout.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
-import { paged, table } from "../table.js";
+import { ID_WIDTH, LEASE_WIDTH, paged, table } from "../table.js";
 import { leaseLink, ownerLink } from "./leases.js";
 import { historyPanel, holderActions, yieldNotice } from "./locks.js";
 
@@ -26,7 +26,7 @@ function list() {
       ["Value", 0, (election) => brief(election.leader?.value ?? null)],
       ["Elected", 130, (election) => time(election.leader?.since)],
       ["Candidates", 100, (election) => count(election.candidates), "number"],
-      ["Token", 100, (election) => name(election.token), "number"],
+      ["Token", ID_WIDTH, (election) => name(election.token), "number"],
     ], prefix ? "No election has this prefix." : empty("There are no elections yet. Campaign in one:", example)),
   );
   return [heading("Elections"), panel("By name", rows, filter("prefix", "Name prefix"))];
@@ -49,7 +49,7 @@ const details = (election) => [
     ["Candidate", 0, (candidate) => ownerLink(candidate.candidate)],
     ["Position", 100, (candidate) => candidate.position, "number"],
     ["Waiting for", 100, (candidate) => duration(candidate.waited_ms), "number"],
-    ["Lease", 130, (candidate) => leaseLink(candidate.lease)],
+    ["Lease", LEASE_WIDTH, (candidate) => leaseLink(candidate.lease)],
     ["Priority", 120, (candidate) => candidate.priority, "number"],
     ["Value", 0, (candidate) => brief(candidate.value)],
   ], "No candidate is waiting.")),

@@ -4,7 +4,7 @@ import { h } from "../dom.js";
 import { badge, brief, json, name, now, objectLink, utcTime } from "../format.js";
 import { filter, heading, note, panel, tabs } from "../layout.js";
 import { href, route } from "../route.js";
-import { paged, table } from "../table.js";
+import { ID_WIDTH, paged, table } from "../table.js";
 
 /** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
@@ -25,7 +25,7 @@ export const eventTable = (entries) =>
     ["Object", 190, (entry) => objectLink(entry.path), "wrap"],
     ["Who", 150, (entry) => brief(entry.by && `${entry.by}${entry.address ? ` at ${entry.address}` : ""}`), "wrap"],
     ["Why", 0, why, "wrap"],
-    ["Revision", 120, (entry) => name(entry.revision), "number"],
+    ["Revision", ID_WIDTH, (entry) => name(entry.revision), "number"],
   ], "There are no such events.");
 
 /**

@@ -9,7 +9,7 @@ import { empty, facts, filter, heading, loaded, note, panel, tabs } from "../lay
 import { hasPrefix, keyPath, lacks, lacksEverywhere, may, maySome } from "../rights.js";
 import { bytesFromRoute, bytesParameter, href, route } from "../route.js";
 import { read, redraw } from "../store.js";
-import { LARGEST_PAGE, paged, table } from "../table.js";
+import { ID_WIDTH, LARGEST_PAGE, LEASE_WIDTH, paged, table } from "../table.js";
 import { leaseLink } from "./leases.js";
 
 /** @import {Bytes, Json} from "../api.js" */
@@ -105,8 +105,8 @@ function list(prefix) {
       ["Keys", 90, (row) => row.key ? null : total(row, "count"), "number"],
       ["Bytes", 130, (row) => row.key ? number(row.size) : total(row, "bytes"), "number"],
       ["Version", 90, (row) => row.key ? number(row.version) : null, "number"],
-      ["Revision", 110, (row) => row.key ? name(row.revision) : null, "number"],
-      ["Lease", 130, (row) => row.key ? leaseLink(row.lease) : null],
+      ["Revision", ID_WIDTH, (row) => row.key ? name(row.revision) : null, "number"],
+      ["Lease", LEASE_WIDTH, (row) => row.key ? leaseLink(row.lease) : null],
       ["Expires in", 100, (row) => row.key ? duration(row.expires_in_ms) : null, "number"],
     ], prefix ? "No key has this prefix." : empty("There are no keys yet. Write one:", { method: "PUT", path: "kv/app/config", body: "debug=off" })),
   );

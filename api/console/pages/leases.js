@@ -8,7 +8,7 @@ import { each, empty, facts, filter, heading, loaded, objectHeading, panel } fro
 import { isMe, lacks, may } from "../rights.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
-import { paged, table } from "../table.js";
+import { LEASE_WIDTH, paged, table } from "../table.js";
 
 /** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
@@ -27,7 +27,7 @@ function list() {
   const { prefix } = route().query;
   const rows = paged("leases", { prefix }, ({ leases }) =>
     table(leases, (lease) => lease.lease, [
-      ["Lease", 130, (lease) => leaseLink(lease.lease)],
+      ["Lease", LEASE_WIDTH, (lease) => leaseLink(lease.lease)],
       ["Owner", 200, (lease) => name(lease.owner)],
       ["Kind", 90, (lease) => lease.kind],
       ["Attached", 0, ({ holds }) => (holds.length ? each(holds.slice(0, 5), (hold, index) => [index > 0 && ", ", attachment(hold)]) : NONE)],

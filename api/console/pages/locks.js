@@ -8,7 +8,7 @@ import { banner, empty, facts, filter, heading, loaded, note, objectHeading, pan
 import { belongsToAnother, lacks } from "../rights.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
-import { PAGE_SIZE, capped, paged, table } from "../table.js";
+import { ID_WIDTH, LEASE_WIDTH, PAGE_SIZE, capped, paged, table } from "../table.js";
 import { etcdLocks } from "./etcd_locks.js";
 import { leaseLink, ownerLink } from "./leases.js";
 
@@ -37,7 +37,7 @@ function list() {
       ["Acquired", 130, (lock) => time(lock.holder?.since)],
       ["Expires in", 100, (lock) => duration(lock.holder?.expires_in_ms ?? null), "number"],
       ["Waiters", 80, (lock) => count(lock.waiters, "warn"), "number", (lock) => lock.waiters],
-      ["Token", 100, (lock) => name(lock.token), "number"],
+      ["Token", ID_WIDTH, (lock) => name(lock.token), "number"],
     ], Object.values(query).some(Boolean)
       ? "No lock matches the filters."
       : empty("There are no locks yet. Acquire one:", { method: "POST", path: "locks/deploy/acquire", query: { owner: "me", ttl: "1m" } })),
@@ -88,7 +88,7 @@ export const yieldNotice = (request) =>
 export const historyPanel = (history, title, field) =>
   panel("History", table(history, (past) => past.token, [
     [title, 0, (past) => ownerLink(past[field])],
-    ["Token", 100, (past) => name(past.token), "number"],
+    ["Token", ID_WIDTH, (past) => name(past.token), "number"],
     ["Held for", 100, (past) => duration(Date.parse(past.ended) - Date.parse(past.since)), "number"],
     ["Ended", 130, (past) => time(past.ended)],
     ["How", 120, (past) => badge(past.reason)],
@@ -108,8 +108,8 @@ const details = (lock) => [
   panel("Holders", table(lock.holders, (holder) => holder.token, [
     ["Owner", 0, (holder) => ownerLink(holder.owner)],
     ["Identity", 120, (holder) => name(holder.by)],
-    ["Token", 100, (holder) => name(holder.token), "number"],
-    ["Lease", 130, (holder) => leaseLink(holder.lease)],
+    ["Token", ID_WIDTH, (holder) => name(holder.token), "number"],
+    ["Lease", LEASE_WIDTH, (holder) => leaseLink(holder.lease)],
     ["Acquired", 130, (holder) => time(holder.since)],
     ["Expires in", 100, (holder) => duration(holder.expires_in_ms), "number"],
     ["Metadata", 0, (holder) => brief(holder.meta)],
@@ -118,7 +118,7 @@ const details = (lock) => [
     ["Owner", 0, (waiter) => ownerLink(waiter.owner)],
     ["Mode", 120, (waiter) => waiter.mode],
     ["Position", 100, (waiter) => waiter.position, "number"],
-    ["Lease", 130, (waiter) => leaseLink(waiter.lease)],
+    ["Lease", LEASE_WIDTH, (waiter) => leaseLink(waiter.lease)],
     ["Waiting for", 130, (waiter) => duration(waiter.waited_ms), "number"],
     ["Priority", 100, (waiter) => waiter.priority, "number"],
     ["Metadata", 0, (waiter) => brief(waiter.meta)],

@@ -10,7 +10,7 @@ import { lacks } from "../rights.js";
 import { changed, href, route } from "../route.js";
 import { editSettings } from "../settings.js";
 import { ROUND_MS, read } from "../store.js";
-import { PAGE_SIZE, capped, paged, table } from "../table.js";
+import { ID_WIDTH, PAGE_SIZE, capped, paged, table } from "../table.js";
 import { runNow, task, taskLink } from "./task.js";
 
 /** @import {Call, Json} from "../api.js" */
@@ -130,7 +130,7 @@ function bulkActions(queue, state) {
 
 /** @type {(queue: string, state: string) => import("../table.js").Column[]} */
 const taskColumns = (queue, state) => [
-  ["Task", 100, (item) => taskLink(queue, item.id)],
+  ["Task", ID_WIDTH, (item) => taskLink(queue, item.id)],
   state === "scheduled" ? ["Due", 130, (item) => time(item.not_before)] : ["Since", 130, (item) => time(item.since)],
   ["Attempts", 100, (item) => count(item.attempts), "number", (item) => item.attempts],
   ["Last error", 0, (item) => brief(item.error ?? item.cancel_reason ?? item.dead_reason)],

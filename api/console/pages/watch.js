@@ -7,7 +7,7 @@ import { isSecret } from "../kubernetes.js";
 import { banner, empty, filter, heading, note, panel, problem } from "../layout.js";
 import { route } from "../route.js";
 import { ROUND_MS, polling, redraw } from "../store.js";
-import { table } from "../table.js";
+import { ID_WIDTH, table } from "../table.js";
 
 /** @import {Json, Problem} from "../api.js" */
 /** @import {Content} from "../dom.js" */
@@ -117,7 +117,7 @@ export function watch() {
   const waiting = empty("No event has arrived yet. Cause one:", { method: "PUT", path: "kv/hello", body: "world" });
   const rows = table(events, (row) => row.number, [
     ["Time (UTC)", 120, ({ event }) => name(event.time.slice(11, 23))],
-    ["Revision", 100, ({ event }) => name(event.revision), "number"],
+    ["Revision", ID_WIDTH, ({ event }) => name(event.revision), "number"],
     ["Type", 130, ({ event }) => badge(event.type)],
     ["Object", 260, ({ event }) => objectLink(event.path)],
     ["Data", 0, ({ event }) => (isSecret(event.path) ? "(secret)" : brief(event.data))],

@@ -6,7 +6,7 @@ import { allFacts, each, facts, filter, heading, loaded, note, objectHeading, pa
 import { may } from "../rights.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
-import { paged, table } from "../table.js";
+import { LEASE_WIDTH, paged, table } from "../table.js";
 
 /** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
@@ -29,7 +29,7 @@ function children(folder) {
     table(data.znodes, (znode) => znode.name, [
       ["Znode", 0, (znode) => name(znode.name.slice(folder.length), href(pageOf(znode.name)))],
       ["Kind", 110, (znode) => znode.kind],
-      ["Session", 140, ({ stat }) => sessionLink(stat.session)],
+      ["Session", LEASE_WIDTH, ({ stat }) => sessionLink(stat.session)],
       ["Children", 100, ({ stat }) => count(stat.children), "number", ({ stat }) => stat.children],
       ["Size", 100, ({ stat }) => size(stat.size), "number", ({ stat }) => stat.size],
       ["Modified", 130, ({ stat }) => time(stat.modified)],
@@ -51,7 +51,7 @@ const details = ({ kind, ttl_ms, stat, data, acl }) => [
 /** @type {(data: Json) => Content} */
 const sessions = (data) =>
   table(data.sessions, (row) => row.session, [
-    ["Session", 140, (row) => name(row.session)],
+    ["Session", LEASE_WIDTH, (row) => name(row.session)],
     ["Client", 180, (row) => name(row.client)],
     ["First ephemeral znodes", 0, ({ ephemerals }) =>
       (ephemerals.length ? each(ephemerals, (path, index) => [index > 0 && ", ", name(path, href(pageOf(path.slice(1))))]) : NONE)],
