@@ -9,8 +9,8 @@
 - The output must have the same fields, strings and list lengths as the page. Numbers are compared only in the fields that
   EXACT_NUMBERS names, because tokens, revisions and times differ from run to run.
 - A page that passes only if the machine responds in time contains the comment <!-- timing -->.
-- A page that contains the comment <!-- starts its own nodes --> gets no node. A plain `coordd serve` listens on the ports
-  that replace 7400 and 7401.
+- A page that contains the comment <!-- starts its own nodes --> gets no node. A plain `coordd serve` listens on the port
+  that replaces 7400.
 
 This command fills in the output blocks of pages. It leaves the blocks that are still right as they are:
 
@@ -123,7 +123,7 @@ def run_page(text, directory):
         for number, example in enumerate(examples))
     assert not UNREPLACED_PORT.search(PORT.sub("", script)), "write each port in full after a colon, so that it can be replaced"
     with contextlib.ExitStack() as stack:
-        ports = {port: str(free_ports(1)[0]) for port in sorted({"7400", "7401", *PORT.findall(script)})}
+        ports = {port: str(free_ports(1)[0]) for port in sorted({"7400", *PORT.findall(script)})}
         if "<!-- starts its own nodes -->" not in text:
             node = Node(directory / "node").start()
             stack.callback(node.check_log)
@@ -131,8 +131,7 @@ def run_page(text, directory):
             ports["7400"] = str(node.port)
         status = run_script(PORT.sub(lambda port: ports[port[0]], script), work, {
             "OUTPUTS": str(outputs), "TMPDIR": str(directory), "COORDD_ENDPOINTS": f"http://localhost:{ports['7400']}",
-            "COORDD_LISTEN": f"127.0.0.1:{ports['7400']}", "COORDD_PEER_LISTEN": f"127.0.0.1:{ports['7401']}",
-            "PATH": f"{Path(binary()).resolve().parent}:{os.environ['PATH']}"})
+            "COORDD_LISTEN": f"127.0.0.1:{ports['7400']}", "PATH": f"{Path(binary()).resolve().parent}:{os.environ['PATH']}"})
     started = [(example, outputs / str(number)) for number, example in enumerate(examples) if (outputs / str(number)).exists()]
     for example, output in started:
         example.printed = output.read_text(errors="replace").replace(f"{work}/", "")

@@ -229,7 +229,7 @@ def znodes(api):
     api.show("znode.list", prefix="so", shallow=True)
     api.show("znode.delete", name="solr", recursive=True)
     api.show("znode.sessions")
-    api.show("znode.end_session", session="L2900000")
+    api.show("znode.end_session", session="Led7cbcd82900000")
 
 
 def status(api):
@@ -253,6 +253,7 @@ def holds(api):
 def membership(api, cluster):
     """`api` is connected to n1 of a cluster of three nodes."""
     cluster.make_leader("n1")
+    api.show("cluster.init")
     api.until("cluster.can_stop", lambda found: found.get("can_stop"), node="n2")
     api.show("cluster.can_stop", node="n2")
     api.show("cluster.get")

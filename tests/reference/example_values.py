@@ -6,9 +6,12 @@ from datetime import datetime, timedelta, timezone
 
 NOW = datetime(2026, 6, 1, 9, 30, tzinfo=timezone.utc)
 STEP = timedelta(minutes=10)  # The scenarios use multiples of this duration.
-FIRST_INDEX = 41
+FIRST_INDEX = 1_020_000_000_041
+FIRST_TASK = 16_320_000_000_001
+ZXIDS_PER_INDEX = 256
 LEASE_SHIFT = 20  # A lease ID is the index of its log entry, followed by this many bits.
-INDEXES = {"token", "revision", "create_revision", "since", "ended", "commit_index", "match_index", "change_index"}
+INDEXES = {"token", "leader_token", "only_token", "revision", "create_revision", "first_revision",
+           "since", "ended", "commit_index", "match_index", "change_index"}
 GROUP_INDEXES = {"version", "number"}
 MEASURED = {"waited_ms", "oldest_ready_ms", "oldest_claimed_ms", "wait_ms", "wait_max_ms", "run_ms", "run_max_ms", "up_ms",
             "uptime_ms", "turn_age_ms", "silent_ms", "elapsed_ms", "lag", "scrub_age_ms"}
@@ -18,6 +21,7 @@ STATS = {"passed_ms": 60000, "count": 120, "rate": 2.0, "min_us": 400, "mean_us"
 MEMBER = {"request_rate": 120, "busiest_client": "10.0.1.7", "busiest_client_rate": 80, "disk_free_bytes": 50000000000,
           "data_bytes": 68157440}
 TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z")
+TASK = re.compile(r"\b\d{14,15}\b")
 LEASE = re.compile(r"L[0-9a-f]{6,}")
 
 
@@ -58,7 +62,7 @@ def fixed_string(key, text, example):
     if re.fullmatch(r"[0-9a-f]{16}|[0-9a-f]{32}", text):
         number = example["ids"].setdefault(text, len(example["ids"]) + 1)
         return (f"5f3a9c1e7b2d40{number:02x}" * 2)[:len(text)]
-    return text
+    return TASK.sub(lambda found: str(FIRST_TASK + example["tasks"].index(found[0])), text)
 
 
 def index_in(operation, key, value):
@@ -105,7 +109,9 @@ def normalized(operation, example):
         return example | {"response": response | {"requests": []}}
     if isinstance(response, dict) and "cursor" in response and response.get("revision"):
         return normalized_page(operation, example)
-    indexes, seen = set(), {"peers": {}, "ids": {}}
+    indexes, seen = set(), {"peers": {}, "ids": {}, "tasks": []}
+    mapped(example, lambda _, value: isinstance(value, str) and seen["tasks"].extend(TASK.findall(value)))
+    seen["tasks"] = sorted(set(seen["tasks"]))
     mapped(example, lambda key, value: indexes.add(index_in(operation, key, value)))
     renumbered = {index: FIRST_INDEX + rank for rank, index in enumerate(sorted(indexes - {None}))}
 
@@ -116,6 +122,8 @@ def normalized(operation, example):
             return f"L{renumbered[index] << LEASE_SHIFT:x}" if isinstance(value, str) else renumbered[index]
         if isinstance(value, str):
             return fixed_string(key, value, seen)
+        if key == "zxid" and value > FIRST_INDEX:
+            return FIRST_INDEX * ZXIDS_PER_INDEX
         if key in ("clock_ahead_ms", "clock_behind_ms"):
             return None
         if key in MEASURED and value is not None:
