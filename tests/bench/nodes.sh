@@ -14,11 +14,12 @@ start_three() {
         three+=($!)
         pids+=($!)
     done
+    "$build/coordd" init --endpoints 127.0.0.1:$(($1 + 1)) --wait 30s >/dev/null
 }
 
 # One durable node: start_one PORT; its process: one
 start_one() {
-    "$build/coordd" serve --data-dir "$work/c0" --listen 127.0.0.1:"$1" --peer-listen 127.0.0.1:$(($1 + 10)) 2>"$work/c0.log" &
+    "$build/coordd" serve --data-dir "$work/c0" --listen 127.0.0.1:"$1" 2>"$work/c0.log" &
     one=$!
     pids+=($!)
 }

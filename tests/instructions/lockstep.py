@@ -80,9 +80,15 @@ class Lockstep:
             self.rest(100)
             return all("access control is on" in node.log_text() for node in self.cluster.nodes.values())
 
+        def created() -> bool:
+            self.rest(100)
+            with self.running("n1"):
+                return self.cluster["n1"].ask_to_create()
+
         program = str(self.cluster.directory / "coordd")  # valgrind starts much faster without the debug information.
         subprocess.run(["strip", "--strip-debug", "-o", program, binary()], check=True)
         run(program, self.cluster.launch)
+        until(created, "the cluster is created", limit_s=600)
         until(ready, "all nodes check access", limit_s=600)
         with self.running(self.leader):
             self.leader = self.version_headers()["Coord-Leader"]

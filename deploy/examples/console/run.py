@@ -55,7 +55,10 @@ def temporary_cluster(program: str) -> Iterator[list[str]]:
             nodes.enter_context(node)
             nodes.callback(node.kill)
             print(f"Node {name} listens on 127.0.0.1:{port} (pid {node.pid}).")
-        yield [f"http://127.0.0.1:{port}" for port in ports[:3]]
+        urls = [f"http://127.0.0.1:{port}" for port in ports[:3]]
+        if subprocess.run([program, "init", "--endpoints", urls[0], "--wait", "60s"], env=environment, check=False).returncode:
+            sys.exit("demo: the nodes did not form a cluster")
+        yield urls
 
 
 def keep_running(client: Callable[[], object], stop: threading.Event) -> None:

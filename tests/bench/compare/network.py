@@ -84,6 +84,10 @@ class Coordd(System):
                 "--etcd-listen", f"127.0.0.1:{self.ports[name]}", "--peer-listen", self.peer(name),
                 "--initial-cluster", ",".join(f"{each}={self.peer(each)}" for each in NAMES)]
 
+    def create_cluster(self):
+        with self.sites.at("n1"):
+            return ask(7400, "POST", "/v1/cluster/init", None, TTL_S)  # Each site has its own loopback interface.
+
 
 class Etcd(System):
     def command(self, name):

@@ -84,6 +84,7 @@ class Processes:
         try:
             for name in names:
                 self.launch(name)
+            until(self.create_cluster, f"{type(self).__name__} has formed a cluster", 60, 0.1)
             until(self.ready, f"{type(self).__name__} is ready", 60, 0.1)
         except BaseException:
             self.close()
@@ -98,6 +99,10 @@ class Processes:
         with open(self.directory / f"{name}.log", "ab") as log:
             self.processes[name] = subprocess.Popen(self.command(name), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                                     cwd=self.directory)
+
+    def create_cluster(self):
+        """Only coordd waits for a request before it forms a cluster."""
+        return True
 
     def leader(self):
         return self.names[0]

@@ -53,6 +53,9 @@ class Nodes(Common, servers.Processes):
             command += ["--tls-cert", certificate, "--tls-key", key]
         return command
 
+    def create_cluster(self):
+        return self.ask("n1", "POST", "/v1/cluster/init")
+
     def ready(self):
         return all(self.ask(name, "GET", "/readyz") is not None for name in self.names)
 

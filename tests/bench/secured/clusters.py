@@ -51,6 +51,9 @@ class Coordd(Secured, servers.Processes):
     def admin(self, method, path, node="n1", **body):
         return self.ask(node, method, path, json.dumps(body) if body else None, headers=bearer(ADMIN))
 
+    def create_cluster(self):
+        return self.admin("POST", "/v1/cluster/init")
+
     def ready(self):
         rules = [{"path": f"/{kind}/bench*", "may": ["read", "use"]} for kind in ("kv", "locks", "queues")]
         return all(self.admin("PUT", "/v1/auth/policies/bench", name, rules=rules) for name in self.names)
