@@ -100,7 +100,7 @@ def test_400_what_a_campaign_must_be(client, name):
 def test_404_405_what_is_not_there(client, name):
     assert client.request("PUT", f"/v1/elections/{name}/campaign?candidate=x")[1]["Allow"] == "POST"
     problem(client.request("POST", f"/v1/elections/{name}/veto"), 404, "route_not_found")
-    problem(client.request("POST", f"/v1/elections/{name}/campaign?candidate=x&lease=Lfffffffffff"), 404,
+    problem(client.request("POST", f"/v1/elections/{name}/campaign?candidate=x&lease=Lefffffffffffffff"), 404,
             "lease_not_found")
 
 

@@ -6,7 +6,7 @@ from tests.support.node import until
 from tests.support.stream import BROWSER, Stream
 from tests.support.short_history import shorten_history
 
-SINCE = 1 << 40  # of a cluster that is no more
+SINCE = 1 << 50  # of a cluster that is no more
 
 
 @pytest.fixture

@@ -81,7 +81,7 @@ def test_refusals(client, name):
     problem(client.request("POST", "/v1/locks/acquire", {"names": ["x"], "lease": own, "ttl": "5s"}), 422, "senseless")
     problem(client.request("POST", "/v1/locks/acquire", {"names": [f"n{i}" for i in range(65)]}), 400, "bad_field")
     problem(client.request("POST", "/v1/locks/acquire", {"names": ["x"], "mode": "semaphore"}), 400, "bad_field")
-    problem(client.request("POST", "/v1/locks/acquire", {"names": ["x"], "lease": "Lffffffffff"}), 404, "lease_not_found")
+    problem(client.request("POST", "/v1/locks/acquire", {"names": ["x"], "lease": "Lefffffffffffffff"}), 404, "lease_not_found")
     acquire(client, name, f"lease={own}")
     both = {"names": [name, f"{name}-b"], "lease": own}
     assert problem(client.request("POST", "/v1/locks/acquire", both), 409, "partly_held")["name"] == name

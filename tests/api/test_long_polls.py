@@ -34,12 +34,13 @@ def waiting(client, count):
     return int(line.split()[1]) >= count
 
 
-def test_a_revision_of_another_cluster_is_no_match(client, base):
+@pytest.mark.parametrize("revision", [999999999, 1 << 50])
+def test_a_revision_of_another_cluster_is_no_match(client, base, revision):
     """A client kept its tag while the cluster was founded anew: it would be told for ever that nothing has changed."""
     put(client, base)
     for path in (f"/v1/kv/{base}", "/v1/kv?prefix=" + base, "/v1/locks/" + base):
-        assert client.request("GET", path, headers={"If-None-Match": '"999999999"'})[0] == 200, path
-        assert client.request("GET", f"{path}{'&' if '?' in path else '?'}since=999999999&wait=1m")[0] == 200, path
+        assert client.request("GET", path, headers={"If-None-Match": f'"{revision}"'})[0] == 200, path
+        assert client.request("GET", f"{path}{'&' if '?' in path else '?'}since={revision}&wait=1m")[0] == 200, path
 
 
 def test_a_long_poll_ends_with_a_change(client, node, base):

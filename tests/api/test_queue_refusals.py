@@ -178,8 +178,8 @@ def test_a_task_that_is_over_is_not_cancelled(client, q):
 
 def test_a_lease_that_is_not_there(client, q):
     enqueue(client, q)
-    refused(client, "POST", f"{q}/claim?lease=L1fffffffffffff", 404, "lease_not_found")
-    refused(client, "POST", f"{q}/next", 404, "lease_not_found", {"claim": {"lease": "L1fffffffffffff"}})
+    refused(client, "POST", f"{q}/claim?lease=Lefffffffffffffff", 404, "lease_not_found")
+    refused(client, "POST", f"{q}/next", 404, "lease_not_found", {"claim": {"lease": "Lefffffffffffffff"}})
     assert client.request("GET", q)[2]["ready"] == 1
 
 

@@ -30,8 +30,8 @@ def test_204_nothing_to_say(client):
 
 
 def test_404_no_such_lease(client):
-    problem(client.request("GET", "/v1/leases/Lfffffffffff"), 404, "lease_not_found")
-    problem(client.request("POST", "/v1/leases/Lfffffffffff/renew"), 404, "lease_not_found")
+    problem(client.request("GET", "/v1/leases/Lefffffffffffffff"), 404, "lease_not_found")
+    problem(client.request("POST", "/v1/leases/Lefffffffffffffff/renew"), 404, "lease_not_found")
 
 
 def test_410_the_lease_is_over(client, name):
@@ -197,8 +197,8 @@ def test_a_lease_and_what_hangs_on_it(client, name):
     assert status == 200 and view["owner"] == "tests" and view["ttl_ms"] == 20000
     assert name in str(view)
     assert headers["ETag"] == f'"{headers["Coord-Revision"]}"'
-    status, _, renewed = client.request("POST", "/v1/leases/renew", {"ids": [own, "Lfffffffffff"]})
-    assert status == 200 and own in str(renewed) and "Lfffffffffff" in str(renewed)
+    status, _, renewed = client.request("POST", "/v1/leases/renew", {"ids": [own, "Lefffffffffffffff"]})
+    assert status == 200 and own in str(renewed) and "Lefffffffffffffff" in str(renewed)
     status, _, renewed = client.request("POST", "/v1/leases/renew", {"ids": ["abc", own, {}]})
     assert status == 200 and renewed["renewed"][0]["lease"] == own and renewed["gone"] == ["L0", "L0"]
     problem(client.request("POST", "/v1/leases/renew", {"ids": ["abc"]}), 400, "bad_field")

@@ -113,7 +113,7 @@ def test_conditions_on_locks_elections_and_leases(client, name, key):
     assert holds(client, {"op": "election.check", "name": key, "token": term})
     assert not holds(client, {"op": "election.check", "name": key, "token": term - 1})
     assert holds(client, {"op": "lease.get", "id": own})
-    assert not holds(client, {"op": "lease.get", "id": "Lfffffffffff"})
+    assert not holds(client, {"op": "lease.get", "id": "Lefffffffffffffff"})
     assert holds(client, {"op": "lock.get", "name": "never held"})
 
 
@@ -204,7 +204,7 @@ def test_each_refusal_says_why(client, name, key):
             ({"op": "lock.acquire", "name": name}, 423, "lock_held", {"waiters": 0}),
             (put(key, if_match=revision - 1), 412, "precondition_failed", {"revision": revision}),
             (put(key, if_none_match=True), 412, "precondition_failed", {"version": 1}),
-            ({"op": "lease.revoke", "id": "Lfffffffffff"}, 404, "lease_not_found", {}),
+            ({"op": "lease.revoke", "id": "Lefffffffffffffff"}, 404, "lease_not_found", {}),
             ({"op": "election.resign", "name": key, "token": 3}, 409, "not_leader", {})):
         answer = refused(client, {"then": [{"op": "lock.get", "name": name}, operation]})
         (one,) = answer["refused"]

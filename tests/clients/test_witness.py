@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import os
 import random
+import shutil
 import signal
 import subprocess
 import time
@@ -41,8 +42,8 @@ class GrowingCluster(Cluster):
         node.port = self.ports[name] = http
         return node
 
-    def recover(self, name: str, *flags: str) -> None:
-        subprocess.run([binary(), "recover", "--data-dir", self[name].data, *flags], check=True, capture_output=True)
+    def recover(self, name: str) -> None:
+        subprocess.run([binary(), "recover", "--data-dir", self[name].data], check=True, capture_output=True)
 
 
 class Scene:
@@ -208,7 +209,7 @@ def rolling_restart(scene: Scene, _: random.Random) -> None:
 def a_node_is_replaced(scene: Scene, draw: random.Random) -> None:
     def replace(name: str) -> None:
         scene.cluster.stop(name)
-        scene.cluster.recover(name, "--rejoin")
+        shutil.rmtree(scene.cluster[name].data)
         scene.cluster.restart(name)
 
     with scene.node_fault():
@@ -217,14 +218,17 @@ def a_node_is_replaced(scene: Scene, draw: random.Random) -> None:
 
 
 def the_majority_is_lost_and_recovered(scene: Scene, draw: random.Random) -> None:
-    """The survivor is no founder and starts last, so the founders have the time to bootstrap a second cluster."""
+    """The survivor is no founder and starts last, so the emptied nodes must wait for it."""
     cluster, survivor = scene.cluster, draw.choice(NODES[3:])
     excuse = Excuse(scene.names(), no_majority=True)
     with scene.excusing(excuse):
         cluster.kill9(*NODES)
-        for name in NODES:
-            cluster.recover(name, *["--rejoin"] * (name != survivor))
-        cluster.launch(*(name for name in NODES if name != survivor))
+        cluster.recover(survivor)
+        others = [name for name in NODES if name != survivor]
+        for name in others:
+            shutil.rmtree(cluster[name].data)
+            cluster.make(name, "--join", cluster.address(survivor))
+        cluster.launch(*others)
         scene.lasts(8)
         scene.during(lambda: cluster.restart(survivor))
         excuse.no_majority = False

@@ -9,7 +9,7 @@ KEYS = [b"\0", b"a", b"k/", b"k/a", b"k/a\0", b"k/a/b", LONG + b"z", LONGEST, b"
 RANGES = [(b"k/", b"k0"), (b"k/a", b"k/b"), (b"k/a", b"k/a\0"), (b"k/b", b"z"), (b"a", b"k/a/"), (b"x", b"y"), (b"k/a", b"\0"),
           (b"\0", b"\0"), (b"k/b", b"k/a"), (b"k/a", b"k/a"), (b"a", LONGEST), (LONGEST, LONGEST + b"yy"), (LONG + b"z", b"z")]
 VALUES = [b"", b"0", b"1", b"10", b"2", b"\0\xff", b"long " * 60]
-FUTURE = 10**12  # a revision that neither server reaches
+FUTURE = 10**15  # a revision that neither server reaches
 UNKNOWN_LEASES = [12345, -1]  # IDs that neither server grants
 
 

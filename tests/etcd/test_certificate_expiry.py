@@ -44,7 +44,8 @@ def test_waits_streams_and_connections_end(tmp_path):
             connection.request(method, path, body and json.dumps(body))
             return connection
 
-        done = [{"id": "1", "token": read_answer(send(renewed, "POST", "/v1/queues/q/claim"))[2]["token"]}]
+        [task] = read_answer(send(renewed, "POST", "/v1/queues/q/claim"))[2]["tasks"]
+        done = [{"id": task["id"], "token": task["token"]}]
         brief = authority.issue_between("alice", "brief", time.time() - 60, time.time() + LIFE_S), renewed[1]
         idle, lasting = send(brief, "GET", "/v1/auth/me"), send(renewed, "GET", "/v1/auth/me")
         assert read_answer(idle)[0] == read_answer(lasting)[0] == 200
@@ -66,7 +67,7 @@ def test_waits_streams_and_connections_end(tmp_path):
         for write in (worker, writer):
             _, headers, problem = read_answer(write)
             assert (problem["code"], problem["detail"], headers["Connection"]) == ("outcome_unknown", EXPIRED, "close")
-        assert as_admin(node, "GET", "/v1/queues/q/tasks/1")["state"] == "done"
+        assert as_admin(node, "GET", f"/v1/queues/q/tasks/{task['id']}")["state"] == "done"
         assert [waiter.error().args for waiter in waiters] == [DENIED] * 3
         assert watch.error().args == ("UNAVAILABLE", DENIED[1])
         last_event = hold.read().decode().strip().splitlines()[-1]

@@ -2,10 +2,12 @@
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
 
 import pytest
 
 from tests.etcd.client import EtcdError, prefix_range
+from tests.support.clocks import SHIM, needs_clock_shim
 from tests.support.node import until
 
 NOT_FOUND = ("NOT_FOUND", "etcdserver: requested lease not found")
@@ -184,3 +186,19 @@ def test_a_keep_alive_without_a_quorum_fails_and_the_lease_survives(cluster):
         with client.stream("LeaseKeepAlive", {"ID": lease}) as stream:
             assert stream.receive().TTL == 600
         assert client.get(b"key").lease == lease
+
+
+@needs_clock_shim
+def test_the_negative_lease_ids_of_a_cluster_from_2036_work(own_node, tmp_path):
+    (tmp_path / "ahead").write_text(str(int(datetime(2036, 1, 1).timestamp() - time.time())))
+    node = own_node(environment={"SHIM_AHEAD": str(tmp_path / "ahead")}, preload=SHIM)
+    for client in node.grpc(), node.gateway():
+        with client:
+            lease = client.grant()
+            assert lease < 0 < client.put(b"a", lease=lease) < 2**53
+            assert client.get(b"a").lease == lease and node.request("GET", native_path(lease % 2**64))[0] == 200
+            with client.stream("LeaseKeepAlive", {"ID": lease}) as stream:
+                assert stream.receive().TTL > 0
+            assert client.call("Lock", name=b"lock", lease=lease).key == b"lock/%x" % lease
+            client.call("LeaseRevoke", ID=lease)
+            assert not client.get(b"a")

@@ -93,9 +93,10 @@ def test_a_prefetched_task_does_not_start_after_its_claim_alone_was_lost(site, n
     worker = site.worker("w", "-P", pool, "-c", "1", "--without-mingle")
     site.started("running")
     worker.logs(site.send("record", "prefetched").id)
-    lease = node.request("GET", "/v1/queues/celery.celery/tasks/2")[2]["lease"]
+    task = max(each["id"] for each in node.request("GET", "/v1/queues/celery.celery/tasks?state=claimed")[2]["tasks"])
+    lease = node.request("GET", f"/v1/queues/celery.celery/tasks/{task}")[2]["lease"]
     assert node.request("DELETE", f"/v1/leases/{lease}")[0] == 204
-    worker.logs("celery.celery/2")  # The worker has noticed the loss.
+    worker.logs(f"celery.celery/{task}")  # The worker has noticed the loss.
     (site.directory / "finish").touch()
     until(lambda: queue(node)["done"] == 2, "the tasks are done", pause_s=0.2)
     worker.stop()

@@ -14,6 +14,7 @@ from tests.support import pip
 from tests.support.access import ADMIN, make_token
 from tests.support.cluster import free_ports
 from tests.support.node import TOP, Node, binary, until
+from tests.support.sandbox import Sandbox
 from tests.support.toolchains import PYTHON_PACKAGES, directory_of
 
 SETTINGS = """
@@ -48,12 +49,12 @@ def test_the_recipe_for_tests_passes(python, site):
 
 def test_an_outage_does_not_repeat_a_running_task(python, site, tmp_path):
     def task():
-        return node.request("GET", "/v1/queues/django.default/tasks/1")[2]
+        return node.request("GET", f"/v1/queues/django.default/tasks/{task_id}")[2]
 
     ttl, payload = 6, {"task": "shop.block", "args": ["finish"], "kwargs": {}, "priority": 0, "run_after": None}
     (site / "signals").touch()
     with Node(tmp_path / "node", "--listen", f"127.0.0.1:{free_ports(1)[0]}") as node:
-        node.request("POST", "/v1/queues/django.default/tasks", {"payload": payload})
+        task_id = node.request("POST", "/v1/queues/django.default/tasks", {"payload": payload})[2]["id"]
         variables = environment(COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}", DJANGO_SETTINGS_MODULE="settings",
                                 PYTHONPATH=str(LIBRARY))
         with subprocess.Popen([python, "-B", "-m", "django", "coordd_worker", f"--ttl={ttl}"], cwd=site, env=variables) as worker:
@@ -75,7 +76,8 @@ def test_a_worker_serves_a_replaced_cluster_and_leaves_no_old_result_there(pytho
         node.request("POST", "/v1/queues/django.default/tasks", {"payload": payload})
 
     (site / "signals").touch()
-    with Node(tmp_path / "node", "--listen", f"127.0.0.1:{free_ports(1)[0]}") as node:
+    # A sandbox starts empty and repeats its task IDs, as a cluster of an earlier release did.
+    with Sandbox(tmp_path, "--listen", f"127.0.0.1:{free_ports(1)[0]}") as node:
         enqueue("shop.noise_after", "finish", 100_000)
         variables = environment(COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}", DJANGO_SETTINGS_MODULE="settings",
                                 PYTHONPATH=str(LIBRARY))
@@ -83,7 +85,6 @@ def test_a_worker_serves_a_replaced_cluster_and_leaves_no_old_result_there(pytho
             try:
                 until((site / "signals").read_text, "the task runs", pause_s=0.05)
                 node.kill9()
-                shutil.rmtree(node.data)
                 node.start()
                 enqueue("shop.echo", "new")
                 (site / "finish").touch()

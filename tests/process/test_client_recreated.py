@@ -1,4 +1,6 @@
-"""No command takes a recreated cluster for the old one, even if their tokens and revisions are equal."""
+"""No command takes a recreated cluster for the old one, even if their tokens and revisions are equal.
+
+Both clusters are sandboxes, which repeat their numbers as the clusters of earlier releases did."""
 
 import json
 import subprocess
@@ -11,6 +13,7 @@ from tests.clients.relay import Relay, first, response
 from tests.support.client import ended, holders, lines, pids
 from tests.support.dns import Dns
 from tests.support.node import Node, until
+from tests.support.sandbox import Sandbox
 from tests.support.wrappers import UNTIL_GO, enqueue, get
 
 Start = Callable[..., subprocess.Popen[str]]
@@ -18,8 +21,14 @@ COMMAND = "--", "sh", "-c", UNTIL_GO
 
 
 @pytest.fixture
+def node(tmp_path: Path) -> Iterator[Node]:
+    with Sandbox(tmp_path) as running:
+        yield running
+
+
+@pytest.fixture
 def new(tmp_path: Path) -> Iterator[Node]:
-    with Node(tmp_path / "new") as running:
+    with Sandbox(tmp_path / "new") as running:
         yield running
 
 

@@ -135,12 +135,12 @@ def test_a_small_clock_correction_does_not_end_an_attempt_before_the_deadline_of
     with Node(tmp_path / "data", environment={"SHIM_AHEAD_MS": str(ahead)}, preload=SHIM) as node:
         assert node.request("POST", "/v1/queues/q/tasks?timeout=2s", {"payload": 1})[0] == 201
         deadlines = [time.monotonic() + 0.99 * 2]
-        token = node.request("POST", "/v1/queues/q/claim?worker=w")[2]["token"]
+        [task] = node.request("POST", "/v1/queues/q/claim?worker=w")[2]["tasks"]
         set_clock(ahead, 1000 + step_ms)
 
         def has_ended():
             sent = time.monotonic()
-            status, _, extended = node.request("POST", f"/v1/queues/q/tasks/1/extend?token={token}")
+            status, _, extended = node.request("POST", f"/v1/queues/q/tasks/{task['id']}/extend?token={task['token']}")
             if status == 200:
                 deadlines.append(sent + 0.99 * extended["timeout_left_ms"] / 1000)
             return status == 410
@@ -152,8 +152,8 @@ def test_a_small_clock_correction_does_not_end_an_attempt_before_the_deadline_of
 def claim_task(node, timeout):
     """Returns a function that extends the claim on a node and returns timeout_left_ms."""
     assert node.request("POST", f"/v1/queues/q/tasks?timeout={timeout}", {"payload": 1})[0] == 201
-    token = node.request("POST", "/v1/queues/q/claim?worker=w&ttl=5m")[2]["token"]
-    return lambda at: at.request("POST", f"/v1/queues/q/tasks/1/extend?token={token}")[2]["timeout_left_ms"]
+    [task] = node.request("POST", "/v1/queues/q/claim?worker=w&ttl=5m")[2]["tasks"]
+    return lambda at: at.request("POST", f"/v1/queues/q/tasks/{task['id']}/extend?token={task['token']}")[2]["timeout_left_ms"]
 
 
 def test_a_small_clock_correction_does_not_reduce_the_reported_timeout(tmp_path):

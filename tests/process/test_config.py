@@ -87,7 +87,6 @@ def test_a_bad_line_of_the_file_is_refused_by_number(run, tmp_path, text, line, 
     (["--initial-cluster", "n2=127.0.0.1:1"], "does not name this node"),
     (["--initial-cluster", "n1"], "NAME=HOST:PORT"),
     (["--join", "nonsense"], "HOST:PORT"),
-    (["--join", "127.0.0.1:1", "--initial-cluster", "n1=127.0.0.1:1"], "--join"),
     (["--peer-listen", "0.0.0.0:0"], "--cluster-secret-file"),
     (["--peer-listen", "0.0.0.0:0", "--cluster-secret-file", "secret"], "--advertise-peer"),
 ])

@@ -64,19 +64,24 @@ def test_bad_input_adds_nothing(node, enqueue):
     assert ready(node) is None
 
 
+def task_id(node):
+    return node.request("GET", "/v1/queues/q/tasks")[2]["tasks"][0]["id"]
+
+
 @pytest.mark.parametrize(("options", "script", "expected"), [
     ([], "echo got $(cat)", (0, "got 7\n", "")), ([], "true", (0, "", "")), (["--json"], "cat", (0, '"7"\n', "")),
-    ([], "exit 3", (1, "", "coordd enqueue: task 1 is dead: exit status 3\n"))])
+    ([], "exit 3", (1, "", "coordd enqueue: task {} is dead: exit status 3\n"))])
 def test_wait_prints_the_result(node, client, options, script, expected):
     node.request("PUT", "/v1/queues/q?max_attempts=1")
     client("work", "q", "--tasks", 1, "--", "sh", "-c", script)
-    assert ended(client("enqueue", "q", 7, "--wait", "1h", *options)) == expected
+    code, out, error = ended(client("enqueue", "q", 7, "--wait", "1h", *options))
+    assert (code, out, error) == (*expected[:2], expected[2].format(task_id(node)))
 
 
 @pytest.mark.parametrize("wait", ["0s", "50ms"])
 def test_an_expired_wait_names_the_task(node, enqueue, wait):
     code, out, error = enqueue(b"a", "--wait", wait)
-    assert (code, out, ready(node)) == (124, "", 1) and "task 1," in error
+    assert (code, out, ready(node)) == (124, "", 1) and f"task {task_id(node)}," in error
 
 
 def test_wait_survives_a_restart(node, client):

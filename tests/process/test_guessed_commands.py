@@ -34,7 +34,8 @@ def test_leader(node, client):
 
 
 def test_a_noun_and_a_verb_call_the_operation(node, client):
-    assert table(client, "queue", "enqueue", "mail", "payload=a", "--field", "id") == [["1"]]
+    [[task]] = table(client, "queue", "enqueue", "mail", "payload=a", "--field", "id")
+    assert node.request("GET", f"/v1/queues/mail/tasks/{task}")[2]["payload"] == "a"
     table(client, "queue", "pause", "mail")
     assert node.request("GET", "/v1/queues/mail")[2]["paused"]
     expected = table(client, "call", "queue.list_tasks", "mail")

@@ -89,7 +89,7 @@ def test_timers_wait(node: Node) -> None:
     assert node.request("PUT", "/v1/schedules/a", {"every": "1s", "queue": "a"})[0] == 201
     for _ in range(3):
         outlive_a_lease(node)
-    assert node.request("GET", "/v1/queues/a/tasks/1")[0] == 404
+    assert not node.request("GET", "/v1/queues/a/tasks")[2].get("tasks")
     suspend(node, "")
     assert node.request("POST", "/v1/queues/a/claim?wait=50s")[0] == 200
 

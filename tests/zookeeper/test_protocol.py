@@ -7,6 +7,7 @@ import resource
 import socket
 import time
 from collections.abc import Callable
+from datetime import datetime
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ import pytest
 from tests.support.access import ADMIN, make_token
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
+from tests.support.clocks import SHIM, needs_clock_shim
 from tests.support.cluster import free_ports
 from tests.support.node import until
 from tests.zookeeper import wire
@@ -57,6 +59,22 @@ def test_only_the_right_password_of_a_live_session_reattaches(node: ZooKeeperNod
     assert is_expired(0x100_0000_1234_0000, client.password) and is_expired(-5, client.password)
     client.call(CLOSE)
     assert client.wait_closed() == [] and is_expired(client.session_id, client.password)
+
+
+def test_a_new_cluster_repeats_no_zxid_or_session(own_node: Callable[..., ZooKeeperNode]) -> None:
+    with own_node().session() as old, own_node().session() as new:
+        zxids = [each.reply(create("/a")).zxid for each in (old, new)]
+        assert zxids[0] < zxids[1] < 2**53 and old.session_id < new.session_id
+
+
+@needs_clock_shim
+def test_the_negative_session_ids_of_a_cluster_from_2036_work(own_node: Callable[..., ZooKeeperNode], tmp_path: Path) -> None:
+    (tmp_path / "ahead").write_text(str(int(datetime(2036, 1, 1).timestamp() - time.time())))
+    node = own_node(environment={"SHIM_AHEAD": str(tmp_path / "ahead")}, preload=SHIM)
+    with node.session() as first:
+        assert first.session_id < 0 < first.reply(create("/a", mode=Mode.EPHEMERAL)).zxid < 2**53
+    with node.reattach(first) as moved:
+        assert moved.call(wire.get_ephemerals()) == ["/a"]
 
 
 def test_a_silent_client_loses_its_session(own_node: Callable[..., ZooKeeperNode]) -> None:
