@@ -1,5 +1,5 @@
-/* Remembers the latest member of a cluster whose version could not link to this node. It sends no configuration, so only
- * its greetings show a node without a cluster that it must not start a second one (bootstrap.c, restored.h). */
+/* Remembers the latest member of a cluster that could not link to this node, because the versions or credentials differ. It
+ * sends no configuration, so only its greetings show a node without a cluster that it must not start a second one (bootstrap.c, restored.h). */
 #ifndef COORDD_NODE_CLUSTER_INCOMPATIBLE_H
 #define COORDD_NODE_CLUSTER_INCOMPATIBLE_H
 
