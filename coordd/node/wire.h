@@ -217,7 +217,8 @@ struct wire_founding {
 };
 
 struct wire_restored {
-    /* The fields of struct restore_origin; all are 0 if the data directory is empty. */
+    /* The fields of struct restore_origin. If the data directory is empty, `term` is an enum restored_contact, and the
+     * others are 0. */
     uint64_t first_index, index, term, time_ms;
     /* The sorted names of the nodes that the sender would ask before it starts a cluster, including its own. Each is
      * followed by a comma. It is empty if the sender never starts one. */
