@@ -34,8 +34,10 @@ struct progress {
     bool is_printed;
 };
 
-static void show_progress(const struct cli_args *args, struct progress *progress, const char *reason)
+static void show_progress(const struct cli_args *args, struct progress *progress,
+                          const struct response *response)
 {
+    const char *detail = response_string(response, "detail"), *reason = *detail ? detail : response->reason;
     if (strcmp(reason, progress->reason) != 0) {
         *progress = (struct progress){.since_ms = boot_ms()};
         snprintf(progress->reason, sizeof progress->reason, "%s", reason);
@@ -61,6 +63,13 @@ static bool may_succeed_later(const struct response *response)
     return response->status ? response->status == 503 : !response->permanent;
 }
 
+static bool shows_a_cluster(const struct response *response)
+{
+    const char *code = response_string(response, "code");
+    return json_is_true(json_object_get(response->json, "cluster_exists")) ||
+           strcmp(code, "no_leader") == 0 || strcmp(code, "node_unavailable") == 0;
+}
+
 static struct client *client_for(struct cli_args *args, const struct endpoint *endpoint)
 {
     args->cluster.endpoints = endpoint->text;
@@ -68,25 +77,37 @@ static struct client *client_for(struct cli_args *args, const struct endpoint *e
     return cli_client(args);
 }
 
-/* Nodes that do not name each other would each create a cluster, so the request stays with the first that responds. */
-static int repeat(struct cli_args *args, const struct endpoints *endpoints, uint64_t until_ms)
+/* Nodes that do not name each other would each create a cluster, so the request stays with the first that may have
+ * accepted it. Returns the client of the last attempt, or NULL after a usage error. */
+static struct client *repeat(struct cli_args *args, const struct endpoints *endpoints, uint64_t until_ms,
+                             struct response *response)
 {
-    static const struct request request = {
+    struct request request = {
         .method = "POST", .target = "/v1/cluster/init", .idempotent = true, .until_ms = 1};
-    struct response response = {0};
     struct progress progress = {0};
     struct client *client = client_for(args, endpoints->items);
     bool has_node = false;
-    size_t attempts = 0;
-    while (client && !client_send(client, &request, &response) && may_succeed_later(&response) &&
-           boot_ms() < until_ms) {
-        has_node |= response.was_sent || endpoints->count == 1;
-        if (has_node || attempts % endpoints->count == 0) show_progress(args, &progress, response.reason);
+    size_t at = 0, joiners = 0;
+    while (client && !client_send(client, &request, response) && boot_ms() < until_ms) {
+        bool is_joiner = strcmp(response_string(response, "code"), "change_refused") == 0;
+        joiners = is_joiner ? joiners + 1 : 0;
+        if (is_joiner ? joiners == endpoints->count : !may_succeed_later(response)) break;
+        has_node |= response->was_sent && !is_joiner;
+        if (shows_a_cluster(response)) request.target = "/v1/cluster/init?only_wait=true";
+        if (has_node || !at) show_progress(args, &progress, response);
         client_pause(client, boot_ms() + PAUSE_MS);
         if (has_node) continue;
         client_close(client);
-        client = client_for(args, &endpoints->items[++attempts % endpoints->count]);
+        at = (at + 1) % endpoints->count;
+        client = client_for(args, &endpoints->items[at]);
     }
+    return client;
+}
+
+static int initialize(struct cli_args *args, const struct endpoints *endpoints, uint64_t until_ms)
+{
+    struct response response = {0};
+    struct client *client = repeat(args, endpoints, until_ms, &response);
     int code = EXIT_USAGE;
     if (client && response.status == 200) {
         print_result(args, &response);
@@ -113,7 +134,7 @@ int init_command(int argc, char **argv)
     if (!cli_read(&args, &usage, argc, argv, &code)) return code;
     if (!cli_duration(&args, "wait", UINT64_MAX / 2, &wait_ms)) return EXIT_USAGE;
     if (endpoints_parse(&endpoints, &args.cluster, error, sizeof error)) {
-        code = repeat(&args, &endpoints, boot_ms() + wait_ms);
+        code = initialize(&args, &endpoints, boot_ms() + wait_ms);
     } else {
         cli_message(&args, "%s", error);
         code = EXIT_USAGE;

@@ -14,11 +14,27 @@ bool init_request_is_open(const struct node *node)
     return node->now_ms < node->cluster.init_request.until_ms;
 }
 
-static void renew(struct node *node)
+bool init_request_may_create(const struct node *node)
+{
+    return init_request_is_open(node) && !node->cluster.init_request.only_waits;
+}
+
+void init_request_postpone(struct node *node, struct call *call, const char *why, bool cluster_exists)
+{
+    struct answer answer = {.outcome = OUTCOME_STARTING,
+                            .shape = operation_cluster_init->refusal,
+                            .data = &(struct cluster_init_refusal){cluster_exists},
+                            .detail = slice_text(why)};
+    node->cluster.init_request.only_waits |= cluster_exists;
+    pending_reply(node->pending, call, &answer, 0);
+}
+
+static void renew(struct node *node, const struct call *call)
 {
     struct init_request *request = &node->cluster.init_request;
     if (!init_request_is_open(node)) request->has_created = false;
     request->until_ms = node->now_ms + LAPSE_MS;
+    request->only_waits = ((const struct cluster_init_args *)call->work.args)->only_wait;
 }
 
 /* There are no stored policies yet, so only the admin is known. */
@@ -37,7 +53,7 @@ bool init_request_admit(struct node *node, struct call *call)
             "it joins");
         return false;
     }
-    renew(node);
+    renew(node, call);
     return true;
 }
 
@@ -75,10 +91,10 @@ static const char *obstacle(struct node *node)
 
 void init_request_respond(struct node *node, struct call *call)
 {
-    renew(node);
+    renew(node, call);
     const char *why = obstacle(node);
     if (why) {
-        pending_refuse(node->pending, call, OUTCOME_STARTING, why);
+        init_request_postpone(node, call, why, true);
         return;
     }
     struct cluster_initialized result = {.cluster_id = cluster_view_format_id(node, node->identity.cluster),
