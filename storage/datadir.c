@@ -299,6 +299,7 @@ static bool make_log_and_state(struct datadir *directory, const struct datadir_s
              settings->name ? settings->name : "n1");
     struct raft_member self = {.node = directory->node, .membership = RAFT_VOTER};
     memcpy(self.name, creation.identity.name, sizeof self.name);
+    if (settings->members) creation.config = *settings->members;
     if (!joined) creation.config = (struct raft_config){.members = {self}, .member_count = 1};
     datadir_inside(directory, FIRST_STATE, path);
     if (state_create(path, creation.identity.cluster, creation.identity.node, directory->error,

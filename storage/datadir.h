@@ -55,6 +55,7 @@ struct datadir_settings {
     /* The rest is used only for a fresh directory. Its node waits to be added to the cluster with the ID `joined`. If
      * that is 0, it becomes a cluster of one with a random ID. */
     uint64_t joined;
+    const struct raft_config *members; /* of that cluster, if its log will not bring them; otherwise NULL */
     uint64_t ancestor;    /* the cluster whose lineage that random ID continues (coord/lineage.h), or 0 */
     uint64_t first_index; /* the index after which the log of that new cluster begins (first_index.h) */
 };

@@ -17,7 +17,7 @@ static bool open_empty(struct node *node, char *error, size_t error_size)
         return bootstrap_open(node, START_JOIN, NULL, error, error_size);
     if (!startup_allows_peers(node, error, error_size)) return false;
     return node->settings.stays_alone || startup_clock_is_set(NULL)
-               ? startup_enter(node, 0, NULL, error, error_size)
+               ? startup_enter(node, NULL, NULL, error, error_size)
                : bootstrap_open(node, START_ALONE, NULL, error, error_size);
 }
 
@@ -26,7 +26,7 @@ static bool enter_or_bootstrap(struct node *node, char *error, size_t error_size
     struct restore_origin origin;
     if (!repair_open(node, error, error_size) || !startup_identify(node, error, error_size)) return false;
     if (datadir_fresh(node->directory)) return open_empty(node, error, error_size);
-    if (!startup_enter(node, 0, &origin, error, error_size)) return false;
+    if (!startup_enter(node, NULL, &origin, error, error_size)) return false;
     return node->raft || bootstrap_open(node, START_RESTORED, &origin, error, error_size);
 }
 
