@@ -42,22 +42,22 @@ static void access_report(struct rows *rows, bool is_lossless)
     puts("The admin token is not part of the data, so start the node with --admin-token-file.");
 }
 
-static const char *peer_address(const struct config *config, const char *known)
+static const char *configured_address(const struct config *config)
 {
+    const char *listen = config->peer_listen;
     if (config->advertise_peer) return config->advertise_peer;
-    if (config->peer_listen && !strchr("*:", *config->peer_listen) && !address_mistake(config->peer_listen))
-        return config->peer_listen;
-    return *known ? known : NULL;
+    return listen && !strchr("*:", *listen) && !address_mistake(listen) ? listen : NULL;
 }
 
 void offline_print_next_steps(const struct config *config, const char *known)
 {
-    const char *address = peer_address(config, known);
-    printf(
+    const char *address = configured_address(config);
+    puts(
         "Stop each other member, move its data directory away, and start it again. A node whose settings do\n"
-        "not name this one waits until you give it this setting%s:\n"
-        "  join = %s\n",
-        address ? "" : ", with the peer address of this node", address ? address : "HOST:7401");
+        "not name this one waits until you give it the peer address of this node:");
+    printf("  join = %s\n", address ? address : *known ? known : "HOST:7401");
+    if (!address && *known)
+        puts("That address is from the data. If this is a copy or has moved, use its new address instead.");
 }
 
 void offline_print_notes(struct state *state, uint64_t last, unsigned user, bool is_lossless)
