@@ -78,8 +78,10 @@ class Life:
         self.do("POST", "/v1/locks/s/acquire?ttl=5m&limit=3&permits=2&mode=semaphore")
         facts["term"] = self.do("POST", "/v1/elections/e/campaign?candidate=c1&ttl=5m")["token"]
         self.do("PUT", "/v1/queues/q", {"max_attempts": 1})
-        options = [{}, {"delay": "1h"}, {"after": ["1"]}, {}, {"group": "g"}, {"group": "g"}, {"key": "k"}]
-        self.do("POST", "/v1/queues/q/tasks", [{"payload": number, **each} for number, each in enumerate(options, 1)])
+        first = self.do("POST", "/v1/queues/q/tasks", {"payload": 1})["id"]
+        options = [{"delay": "1h"}, {"after": [first]}, {}, {"group": "g"}, {"group": "g"}, {"key": "k"}]
+        rest = self.do("POST", "/v1/queues/q/tasks", [{"payload": number, **each} for number, each in enumerate(options, 2)])
+        facts["tasks"] = [first, *(task["id"] for task in rest["tasks"])]
         facts["claim"] = self.do("POST", "/v1/queues/q/claim?worker=w&ttl=5m&max=2")["token"]
         self.do("PUT", "/v1/schedules/n", {"cron": "0 3 * * *", "queue": "q", "payload": "r"})
         self.do("PUT", "/v1/groups/g", {"shards": 4, "leader": True})
@@ -212,9 +214,11 @@ class Life:
             self.do("POST", f"/v1/locks/a/release?token={facts['lock']}")
             assert client.connection.getresponse().status == 201
         self.do("POST", f"/v1/elections/e/proclaim?token={facts['term']}&value=v")
-        self.do("POST", f"/v1/queues/q/tasks/1/complete?token={facts['claim']}")
-        assert self.do("POST", f"/v1/queues/q/tasks/4/fail?token={facts['claim']}")["state"] == "dead"
-        assert [task["id"] for task in self.do("POST", "/v1/queues/q/claim?worker=w&ttl=5m&max=9")["tasks"]] == ["5", "7", "3"]
+        ids = dict(enumerate(facts.get("tasks", "1234567"), 1))  # Before 0.11, a cluster's task IDs began with 1.
+        self.do("POST", f"/v1/queues/q/tasks/{ids[1]}/complete?token={facts['claim']}")
+        assert self.do("POST", f"/v1/queues/q/tasks/{ids[4]}/fail?token={facts['claim']}")["state"] == "dead"
+        claimed = self.do("POST", "/v1/queues/q/claim?worker=w&ttl=5m&max=9")["tasks"]
+        assert [task["id"] for task in claimed] == [ids[5], ids[7], ids[3]]
         for id, token in facts["members"].items():
             self.do("POST", f"/v1/groups/g/members/{id}/heartbeat?token={token}")
         if "token" in facts:
