@@ -13,6 +13,7 @@ docker() (
     case $* in
     "stop n1 n2 n3") on_all stop_service ;;
     "up -d") start_with "$(cat deploy/.env)" ;;
+    "run --rm -T --no-deps --entrypoint bash "*) cd "machines/127.1.0.${7#n}/lib/data" && bash "${@:8}" ;;
     "run --rm -T --no-deps "*) cd "machines/127.1.0.${5#n}" && COORDD_DATA_DIR=lib/data coordd "${@:6}" ;;
     *) exit 1 ;;
     esac

@@ -37,7 +37,7 @@ start_service() { # Like deploy/coordd.service, it gives the node copies of the 
 
 systemctl() {
     case $* in
-    "start coordd") start_service ;;
+    "start coordd" | "enable --now coordd") start_service ;;
     "stop coordd" | "disable --now coordd") stop_service ;;
     "restart coordd") stop_service && start_service ;;
     *) return 1 ;;
@@ -46,5 +46,5 @@ systemctl() {
 
 apt() { # install OPTION... PACKAGE, where the package is a link to a program
     ln -sf "${*: -1}" program
-    systemctl restart coordd
+    if [ -f pid ]; then systemctl restart coordd; fi # Like the package, it starts no node that was not running.
 }

@@ -212,7 +212,7 @@ def test_the_survivor_of_a_lost_majority_goes_on(cluster):
     shutil.rmtree(cluster["n2"].data)
     old = cluster.view
     said = coordd("recover", "--data-dir", cluster["n1"].data)
-    assert f"--join {cluster.address('n1')}" in said
+    assert f"join = {cluster.address('n1')}" in said
     cluster.launch("n1")
     cluster.wait_ready("n1")
     assert [member["peer"] for member in old("n1")["members"]] == [cluster.address("n1")]

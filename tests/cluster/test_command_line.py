@@ -1,16 +1,16 @@
-"""One command line for ever: it founds a cluster, starts a node again, finds the others anywhere, replaces a lost disk."""
+"""One command line for ever: it starts a node again, finds the others anywhere, replaces a lost disk."""
 
 import re
 import shutil
-import subprocess
 
 import pytest
 
 from tests.cluster.conftest import PACE, Load, hold, holds, refused, works
 from tests.support.cluster import Cluster, free_ports
 from tests.support.cluster_state import agreed
-from tests.support.node import binary, until
+from tests.support.node import until
 from tests.support.releases import LAST_RELEASE, needs_released, run
+from tests.support.waiting import NO_CLUSTER, waits
 
 
 def founders(cluster, names=None):
@@ -35,16 +35,6 @@ def with_usual_flags(directory):
 def usual(request, spares):
     """Three ready nodes with such command lines."""
     yield from spares.provide(request, with_usual_flags)
-
-
-@pytest.fixture
-def unstarted(tmp_path):
-    cluster = with_usual_flags(tmp_path)
-    try:
-        yield cluster
-        cluster.end()
-    finally:
-        cluster.close()
 
 
 def voters(cluster):
@@ -184,35 +174,6 @@ def test_two_of_three_at_new_addresses(usual, behind):
     works(usual)
 
 
-# -- founding
-
-
-ORDERS = {"itself first": ["n1 n2 n3", "n2 n3 n1", "n3 n1 n2"], "another first": ["n3 n2 n1", "n3 n1 n2", "n2 n1 n3"]}
-
-
-@pytest.mark.parametrize("orders", [pytest.param(ORDERS["itself first"], marks=pytest.mark.campaign),
-                                    ORDERS["another first"]], ids=list(ORDERS))
-def test_the_order_means_nothing(unstarted, orders):
-    for name, order in zip(unstarted.founders, orders):
-        give(unstarted, name, "--initial-cluster", founders(unstarted, order.split()))
-    unstarted.start()
-    agreed(unstarted)
-    assert [name for name in unstarted.founders if "bootstrapping the cluster" in unstarted[name].log_text()] == ["n1"]
-
-
-def test_different_members_do_not_found(unstarted):
-    give(unstarted, "n3", "--initial-cluster", founders(unstarted) + ",n4=127.0.0.1:1")
-    unstarted.launch()
-    said = "n3 (its --initial-cluster names n1,n2,n3,n4 instead of n1,n2,n3;"
-    until(lambda: said in unstarted["n1"].log_text(), "it says how they differ", pause_s=0.01)
-    until(lambda: said in refused(unstarted, "n1")[2]["detail"], "it tells clients, too", pause_s=0.01)
-    assert not any("bootstrapping the cluster" in node.log_text() for node in unstarted.nodes.values())
-    unstarted.stop("n3")
-    give(unstarted, "n3", "--initial-cluster", founders(unstarted))
-    unstarted.launch("n3")
-    agreed(unstarted)
-
-
 # -- lost disks
 
 
@@ -275,7 +236,6 @@ def test_two_lost_disks_of_three_found_nothing_new(usual):
     status, _, answer = refused(usual, "n2")
     assert status == 503 and "a different ID" in answer["detail"], answer
     assert until(lambda: usual.view("n1"), "the one that is left tells what it knows", pause_s=0.01)["cluster_id"] == cluster_id
-    assert not any("bootstrapping the cluster" in usual[name].log_text() for name in ("n2", "n3"))
 
 
 def join(cluster, *names):
@@ -286,67 +246,17 @@ def join(cluster, *names):
     all_vote(cluster)
 
 
-def test_lost_founders_found_nothing_beside_who_joined(usual):
-    """Nobody in their command lines has the data any more; two whom they never heard of have."""
-    join(usual, "n4", "n5")
-    cluster_id = usual.wait_view()["cluster_id"]
-    token = hold(usual, "n1", "kept")
-    lose_disk(usual, *usual.founders)
-    usual.launch(*usual.founders)
-    for name in usual.founders:
-        until(lambda: "replaces it once" in usual[name].log_text(), "it knows the cluster", pause_s=0.01)
-        assert refused(usual, name)[0] == 503
-    assert not any("bootstrapping the cluster" in usual[name].log_text() for name in usual.founders)
-    assert until(lambda: usual.view("n4"), "one that has the data tells what it knows", pause_s=0.01)["cluster_id"] == cluster_id
-    # Two voters of five have no leader. One goes on alone, and all others come to it by the flags that they have.
-    usual.stop("n4")
-    lose_disk(usual, "n5")
-    subprocess.run([binary(), "recover", "--data-dir", usual["n4"].data], check=True, timeout=60, capture_output=True)
-    usual.launch("n4", "n5")
-    usual.wait_ready()
-    all_vote(usual)
-    for name in usual.nodes:
-        assert holds(usual, name, "kept", token)
-
-
-def test_they_wait_for_who_joined(usual):
-    """Whoever has the data is known since it called, and is away for a moment."""
-    join(usual, "n4")
-    cluster_id = usual.wait_view()["cluster_id"]
-    lose_disk(usual, "n2", "n3")
-    usual.launch("n2", "n3")
-    for name in ("n2", "n3"):
-        until(lambda: "replaces it once" in usual[name].log_text(), "it knows the cluster", pause_s=0.01)
-    usual.kill9("n4")
-    lose_disk(usual, "n1")
-    usual.launch("n1")
-    said = "n2 (it is still checking for an existing cluster)"
-    until(lambda: said in (refused(usual, "n1")[2] or {}).get("detail", ""), "it is told to wait", pause_s=0.01)
-    usual.launch("n4")
-    until(lambda: "replaces it once" in usual["n1"].log_text(), "it knows the cluster, too", pause_s=0.01)
-    assert not any("bootstrapping the cluster" in usual[name].log_text() for name in usual.founders)
-    assert until(lambda: usual.view("n4"), "n4 tells what it knows", pause_s=0.01)["cluster_id"] == cluster_id
-
-
-def test_all_lost_disks_found_anew(usual):
+def test_all_lost_disks_need_a_new_init(usual):
     """Also when some have known the cluster while one had its data."""
     cluster_id = lose_two_of_three(usual)
     lose_disk(usual, "n1")
     usual.launch("n1")
-    assert agreed(usual)["cluster_id"] != cluster_id
-
-
-def test_who_founded_alone_is_replaced(tmp_path):
-    """The others have come by --join: its command line names nobody but itself."""
-    with Cluster(tmp_path, 1, *PACE) as cluster:
-        give(cluster, "n1", "--initial-cluster", founders(cluster))
-        join(cluster, "n2", "n3")
-        token = hold(cluster, "n1", "kept")
-        lose_disk(cluster, "n1")
-        cluster.launch("n1")
-        cluster.wait_ready()
-        all_vote(cluster)
-        assert holds(cluster, "n1", "kept", token)
+    waits(usual, "n1", NO_CLUSTER)
+    for name in "n2", "n3":
+        waits(usual, name, "if it no longer exists, restart this node")
+        usual.stop(name)
+        usual.launch(name)
+    assert agreed(usual.init())["cluster_id"] != cluster_id
 
 
 def test_lost_observers_come_back_as_observers(usual):
@@ -368,7 +278,7 @@ def test_lost_observers_come_back_as_observers(usual):
         until(lambda: (usual.member(name) or {"id": old[name]})["id"] != old[name], "it is replaced", pause_s=0.01)
     usual.wait_ready()
     assert [usual.member(name)["role"] for name in names] == ["observer"] * 2
-    assert not any("promoting it to voter" in node.log_text() for node in usual.nodes.values())
+    assert not any('promoting it to voter" name=o' in node.log_text() for node in usual.nodes.values())
 
 
 def test_whoever_is_alive_is_not_replaced(usual):
@@ -395,13 +305,11 @@ def test_a_larger_list_adds_a_node(usual):
     all_vote(usual)
 
 
-def test_another_cluster_is_not_entered(usual, tmp_path):
+def test_the_address_in_a_list_decides_and_not_the_name(usual):
     usual.make("x")
     give(usual, "x", "--initial-cluster", f"x={usual.address('x')},y={usual.address('n1')}")
     usual.launch("x")
-    assert usual["x"].wait_exit() == 1
-    assert "another cluster is running" in usual["x"].log_text()
-    usual.nodes.pop("x")
+    all_vote(usual)
 
 
 @needs_released

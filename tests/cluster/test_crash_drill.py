@@ -67,6 +67,7 @@ class Drill:
         for number, fault in zip(MEMBERS, faults, strict=True):
             self.install(number, fault)
         self.restart_crashed()
+        self.request(1, "POST", "/v1/cluster/init")
         self.held_until = time.monotonic() + 600
         self.grant = self.request(1, "POST", "/v1/locks/held/acquire?ttl=10m&owner=drill&on_conflict=takeover")
         for number in MEMBERS:

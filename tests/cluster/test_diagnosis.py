@@ -66,7 +66,8 @@ def test_an_outage_is_recorded_once_across_leaders_and_doctor_needs_no_quorum(tm
         down = until(lambda: outages(cluster), "the outage is recorded", pause_s=0.1)[-1]
         cluster.make_leader("n2")
         view = wait_problem(cluster, "n1", "member_down", "n3")
-        assert view["status"] != "healthy" and view["members"][2]["down_since"] and view["members"][2]["disk"] is None
+        (dead,) = [member for member in view["members"] if member["name"] == "n3"]
+        assert view["status"] != "healthy" and dead["down_since"] and dead["disk"] is None
         wait_metric(cluster["n1"], 'coordd_problems{code="member_down",severity="warning"} 1')
         cluster.launch("n3")
         until(lambda: [each["reason"] for each in outages(cluster)][-2:] == ["up", "down"], "the return is recorded", pause_s=0.1)

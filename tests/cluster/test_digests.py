@@ -46,8 +46,9 @@ def test_an_idle_cluster_notices_a_difference_and_the_marker_can_be_removed(clus
     cluster.stop("n3")
     launch_odd(cluster, "n3")
     cluster.wait_ready("n3")
+    write_past_a_digest(cluster, "n1")  # The next digest by the number of entries is now far away.
     diverge(node)
-    assert cluster["n1"].request("PUT", "/v1/kv/one", "x")[2]["revision"] < DIGEST_ENTRIES / 2
+    assert cluster["n1"].request("PUT", "/v1/kv/one", "x")[2]["revision"] % DIGEST_ENTRIES < DIGEST_ENTRIES / 2
     assert node.wait_exit() == 1 and DIFFERS in node.log_text()
     marker = (node.data / "damaged").rename(node.data / "differs")  # Older versions use this name.
     assert node.launch().wait_exit() == 1 and DIFFERS in node.log_text()

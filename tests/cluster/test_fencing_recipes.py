@@ -342,18 +342,8 @@ def numbers(node: Node) -> dict[str, int]:
             "counter": api(node, "POST", "counters/invoices/add")["value"], "version": key["version"]}
 
 
-def recover(cluster: Cluster) -> None:
-    command = printed("coordd recover").split()[1:-1]
-    for name in cluster.founders:
-        cluster.stop(name)
-    for name in cluster.founders:
-        subprocess.run([binary(), *command, cluster[name].data, *["--rejoin"] * (name != "n1")], check=True, timeout=120)
-    cluster.start()
-
-
 @pytest.mark.parametrize("count", [1, 3])
 def test_a_recreated_cluster_continues_above_the_old_numbers(db: Database, tmp_path: Path, count: int) -> None:
-    """The last cluster replaces one whose numbers were already raised."""
     def create(name: str) -> Cluster:
         (tmp_path / name).mkdir()
         cluster = Cluster(tmp_path / name, count, *STEADY)
@@ -366,14 +356,8 @@ def test_a_recreated_cluster_continues_above_the_old_numbers(db: Database, tmp_p
         numbers(cluster["n1"])
         old = numbers(cluster["n1"])
         db.run(transaction(old["token"]))
-    with create("without the step") as cluster:
-        new = numbers(cluster["n1"])
-        assert all(new[kind] < old[kind] for kind in old), (old, new)
-        with pytest.raises(psycopg2.Error, match="stale"):
-            db.run(transaction(new["token"]))
     for name in "second", "third":
         with create(name) as cluster:
-            recover(cluster)
             new = numbers(cluster["n1"])
             assert {kind for kind in old if new[kind] <= old[kind]} == {"counter", "version", "sequence"}, (old, new)
             db.run(transaction(new["token"]))

@@ -20,7 +20,7 @@ def ask(node: Node, method: str, path: str, token: str = OLD) -> Any:
 def wait_problem(node: Node, code: str, *expected: str | None, token: str = OLD) -> Any:
     def view() -> Any:
         status, _, body = ask(node, "GET", "/v1/cluster", token)
-        return status == 200 and subjects(body, code) == list(expected) and body
+        return status == 200 and sorted(subjects(body, code), key=str) == list(expected) and body
 
     return until(view, f"{code}: {expected}", pause_s=0.1)
 

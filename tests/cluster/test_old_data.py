@@ -47,7 +47,7 @@ def test_an_older_copy_of_a_member_does_not_vote(quick, tmp_path):
     cluster.launch("n2", "n3")  # a quorum, if n2 counted
     assert cluster["n2"].wait_exit() == 1
     log = cluster["n2"].log_text()
-    assert OLD in log and "empty this data directory" in log, log
+    assert OLD in log and "move this data directory away" in log, log
     assert cluster.ask("n3", "GET", "/readyz")[0] in (0, 503)
     assert refused(cluster, "n3")[0] == 503
 

@@ -15,12 +15,12 @@ from tests.support.cluster_state import DIFFERS, VOTERS, write_past_a_digest
 from tests.support.node import until
 from tests.support.releases import (LAST_RELEASE, LEVELS, RELEASES, SHIPPED, SHIPPED_LEVEL, TOO_OLD, level, needs_released,
                                     restart_all, run, swap)
+from tests.support.waiting import NO_CLUSTER, waits
 
 pytestmark = needs_released
 
 FLOOR = SHIPPED_LEVEL - 1
 FIRST_BACKUP_LEVEL = 2
-WAITS = "this node belongs to no cluster yet"
 BOTH_WAYS = f"upgrade to 0.{FLOOR} without max-level first, or restart all nodes on 0.{SHIPPED_LEVEL}"
 
 
@@ -208,7 +208,7 @@ def grown_cluster(directory, program, first):
     """The first member has no peer in its settings, so only the others can tell it that its cluster exists."""
     cluster = Cluster(directory, 0, *PACE)
     cluster.make(first)
-    run(program, lambda: cluster.restart(first))
+    run(program, cluster.start)
     for name in "n2", "n3":
         run(program, lambda name=name: cluster.join(name, first))
         until(lambda name=name: (cluster.member(name, at=first) or {}).get("role") in VOTERS, f"{name} votes")
@@ -231,8 +231,7 @@ def test_a_member_that_is_reinstalled_with_this_version_starts_no_second_cluster
         until(is_rejected, "it names the way forward", pause_s=0.02)
         for name in "n2", "n3":
             cluster.stop(name)
-        waits = cluster[first].log_text().count(WAITS)
-        until(lambda: is_rejected() and cluster[first].log_text().count(WAITS) > waits, "it still waits", pause_s=0.1)
+        waits(cluster, first, NO_CLUSTER)
         for name in "n2", "n3":
             cluster.launch(name)
         cluster.wait_ready(first)

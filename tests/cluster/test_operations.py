@@ -15,7 +15,7 @@ for i in 1 2 3; do
         "initial-cluster = n1=10.0.0.1:7401,n2=10.0.0.2:7401,n3=10.0.0.3:7401" \\
         "cluster-secret-file = /run/credentials/coordd.service/coordd_cluster-secret" >coordd.conf
     scp -q coordd.conf cluster-secret root@10.0.0.$i:/etc/coordd/
-    ssh root@10.0.0.$i apt install /root/coordd-old.deb
+    ssh root@10.0.0.$i 'apt install /root/coordd-old.deb && systemctl enable --now coordd'
 done"""
 
 
@@ -51,6 +51,8 @@ def start(machines, old):
         (machines.machine(number) / "root" / "coordd-old.deb").symlink_to(Path(old).resolve())
         (machines.machine(number) / "root" / "coordd-new.deb").symlink_to(Path(SHIPPED).resolve())
     machines.run(START)
+    if old == SHIPPED:
+        machines.run("coordd init --endpoints 10.0.0.1:7400")
     wait_for_three_voters(machines)
     assert machines.request(1, "PUT", "/v1/kv/kept", "1")[0] == 201
     return machines.request(2, "POST", "/v1/locks/kept/acquire?ttl=1h")[2]["token"]

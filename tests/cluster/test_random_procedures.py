@@ -6,7 +6,6 @@ Throughout, a client requests a held lock and reads a key at every node. PROCEDU
 import os
 import random
 import shutil
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Event
@@ -17,9 +16,8 @@ from tests.cluster.conftest import hold, holds
 from tests.support.backups import back_up, coordd, put
 from tests.support.cluster import STEADY, Cluster
 from tests.support.node import BROKEN, Client, until
+from tests.support.waiting import printed_join, set_join, waits
 
-# Empty founders bootstrap after two seconds. Starting the member with the data any sooner would hide a second cluster.
-HEAD_START_S = 3.0
 QUICK_SEEDS = 1, 4
 SEEDS = [int(os.environ["PROCEDURES_SEED"])] if "PROCEDURES_SEED" in os.environ else [
     pytest.param(seed, marks=() if seed in QUICK_SEEDS else pytest.mark.campaign) for seed in range(1, 13)]
@@ -81,13 +79,6 @@ class History:
         else:
             self.cluster.join(name, through, *(["--observer"] if kind == "observer" else []))
 
-    def empty(self, name: str, how: str) -> None:
-        print("  empty", name, how)
-        if "lost" in how:
-            shutil.rmtree(self.cluster[name].data)
-        if "rejoin" in how:
-            coordd("recover", "--rejoin", "--data-dir", self.cluster[name].data)
-
     def replace(self) -> None:
         roles = until(lambda: (found := self.roles("n1")).keys() == self.cluster.nodes.keys() and found, "the roles")
         voters = sum(role != "observer" for role in roles.values())
@@ -97,38 +88,27 @@ class History:
         name = self.chance.choice(dispensable)
         print("replace", name)
         self.cluster.kill9(name)
-        self.empty(name, self.chance.choice(["lost", "rejoin", "lost, rejoin"]))
+        shutil.rmtree(self.cluster[name].data)
         self.cluster.restart(name)
 
-    def start_around(self, chosen: str, ways: list[str]) -> None:
-        """Empties the other members, and starts a random part of them long before the chosen one."""
+    def start_around(self, chosen: str, report: str) -> None:
+        """Empties the other members, gives them the printed setting, and starts a random part of them before the chosen one."""
         others = sorted(self.cluster.nodes.keys() - {chosen})
         self.chance.shuffle(others)
         for name in others:
-            self.empty(name, self.chance.choice(ways))
+            shutil.rmtree(self.cluster[name].data)
+            set_join(self.cluster[name], printed_join(report))
         early = self.chance.choice([len(others), self.chance.randrange(len(others))])
         print("  start", others[:early], chosen, others[early:])
         for name in others[:early]:
-            self.cluster.launch(name)
-        time.sleep(HEAD_START_S if early else 0)
+            waits(self.cluster.launch(name), name, "waiting to be added")
         self.cluster.launch(chosen, *others[early:])
 
     def recover(self) -> None:
         chosen = self.any_member()
         print("recover", chosen)
         self.cluster.kill9(*self.cluster.nodes)
-        coordd("recover", "--data-dir", self.cluster[chosen].data)
-        self.start_around(chosen, ["rejoin", "lost, rejoin"])
-
-    def recover_by_hand(self) -> None:
-        chosen = self.any_member()
-        print("recover, and empty the others by hand", chosen)
-        self.cluster.kill9(*self.cluster.nodes)
-        coordd("recover", "--data-dir", self.cluster[chosen].data)
-        self.cluster.restart(chosen)
-        for name in sorted(self.cluster.nodes.keys() - {chosen}):
-            self.empty(name, "lost")
-            self.cluster.launch(name)
+        self.start_around(chosen, coordd("recover", "--data-dir", self.cluster[chosen].data))
 
     def restore(self) -> None:
         chosen, file = self.any_member(), self.cluster.directory / f"backup{len(self.tokens)}"
@@ -136,10 +116,12 @@ class History:
         back_up(self.cluster, chosen, file)
         self.cluster.kill9(*self.cluster.nodes)
         shutil.rmtree(self.cluster[chosen].data)
-        coordd("restore", file, "--data-dir", self.cluster[chosen].data, "--name", chosen)
+        settings = self.cluster.directory / "settings"
+        settings.write_text(f"advertise-peer = {self.cluster.address(chosen)}\n")
+        report = coordd("restore", file, "--data-dir", self.cluster[chosen].data, "--name", chosen, "--config", settings)
         if "--join" in self.cluster[chosen].flags:
             self.cluster.make(chosen)
-        self.start_around(chosen, ["rejoin"])
+        self.start_around(chosen, report)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -154,7 +136,7 @@ def test_no_history_leads_to_a_second_cluster(tmp_path: Path, seed: int) -> None
         history.settle()
         watcher = pool.submit(history.watch, finished)
         growth = [history.add] * chance.choice([2, 3]) + [history.replace]
-        procedures = [history.recover, history.recover_by_hand, history.restore, history.replace]
+        procedures = [history.recover, history.restore, history.replace]
         try:
             for step in chance.sample(growth, len(growth)) + chance.sample(procedures, len(procedures)):
                 step()

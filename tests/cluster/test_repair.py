@@ -15,7 +15,9 @@ from tests.support.cluster import Cluster
 from tests.support.mounts import fill, mounted
 from tests.support.node import Node, binary, until
 
-SEGMENT = "log/0000000001.log"
+
+def segment(data):
+    return max(data.glob("log/*.log"))
 
 
 def overwrite(path, at, data):
@@ -26,7 +28,7 @@ def overwrite(path, at, data):
 
 def frame_starts(data):
     """Returns the offsets of all frames, and then the end of the last one."""
-    log, starts = (data / SEGMENT).read_bytes(), [4096]
+    log, starts = segment(data).read_bytes(), [4096]
     while size := struct.unpack_from("<I", log, starts[-1])[0]:
         starts.append(starts[-1] + size)
     return starts
@@ -35,7 +37,7 @@ def frame_starts(data):
 def zero_tail(data):
     """Zeroes two frames, because the node may have been killed before it could acknowledge the last one."""
     *_, start, _, end = frame_starts(data)
-    overwrite(data / SEGMENT, start, bytes(end - start))
+    overwrite(segment(data), start, bytes(end - start))
 
 
 def damage(cluster, name, how=zero_tail):
@@ -91,11 +93,11 @@ def test_a_repair_changes_nothing_without_a_quorum(quick):
     token = hold(quick, "n1", "a")
     quick.kill9("n1")
     damage(quick, "n2")
-    before = (quick["n2"].data / SEGMENT).read_bytes()
+    before = segment(quick["n2"].data).read_bytes()
     quick.launch("n3")
     wait_refusal(quick, "n2", "once the other members form a quorum")
     wait_refusal(quick, "n3", "no_leader")
-    assert (quick["n2"].data / SEGMENT).read_bytes() == before
+    assert segment(quick["n2"].data).read_bytes() == before
     quick.kill9("n2")
     recover = subprocess.run([binary(), "recover", "--data-dir", quick["n2"].data], capture_output=True, text=True)
     assert recover.returncode == 1 and "recover another node" in recover.stderr
@@ -146,7 +148,7 @@ def test_all_nodes_recover_from_garbage_at_the_end_of_their_logs(quick):
     token = hold(quick, "n1", "a")
     quick.kill9(*quick.nodes)
     for node in quick.nodes.values():
-        overwrite(node.data / SEGMENT, frame_starts(node.data)[-1], b"half of a sector" * 16)
+        overwrite(segment(node.data), frame_starts(node.data)[-1], b"half of a sector" * 16)
     quick.start()
     assert all("may have been acknowledged" in node.log_text() for node in quick.nodes.values())
     works(quick)

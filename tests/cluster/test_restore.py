@@ -1,9 +1,7 @@
 """However a backup is restored on the members of a cluster, at most one cluster serves."""
 
-import os
 import re
 import shutil
-import subprocess
 
 import pytest
 
@@ -12,8 +10,8 @@ from tests.support.backups import coordd, put
 from tests.support.cluster import STEADY, Cluster
 from tests.support.cluster_state import agreed
 from tests.support.node import Node, until
+from tests.support.waiting import NO_CLUSTER, all_vote, waits
 
-RELEASED = [path for path in os.environ.get("TEST_RELEASED", "").split(":") if os.path.exists(path)]
 CONFLICT = "the restored data conflicts with another node"
 FOREIGN = "belong to another cluster"
 
@@ -131,6 +129,21 @@ def test_flags_that_contradict_a_restore(members, backups):
     assert members["n2"].wait_exit() == 2 and "remove --join to use the backup" in members["n2"].log_text()
 
 
+def test_nodes_that_do_not_name_the_restored_one_follow_the_printed_setting(members, backups):
+    restored = members.make("n4")
+    settings = members.directory / "settings"
+    settings.write_text(f"peer-listen = {members.address('n4')}\n")
+    report = coordd("restore", backups / "monday", "--data-dir", restored.data, "--name", "n4", "--config", settings)
+    members.launch().wait_ready("n4")
+    for name in members.founders:
+        waits(members, name, NO_CLUSTER)
+    members.stop("n2")
+    settings.write_text(report[report.index("  join = "):].splitlines()[0])
+    members["n2"].flags += ["--config", str(settings)]
+    all_vote(members.launch("n2"))  # The other two find the cluster through n2.
+    assert members["n1"].request("GET", "/v1/kv/day")[2] == "monday"
+
+
 def test_separate_clusters_that_name_each_other_do_not_serve(members, backups):
     restore(members, backups / "monday", *members.nodes)
     for name in members.nodes:
@@ -165,27 +178,10 @@ def test_an_unnamed_member_of_the_old_cluster_holds_the_restore_back(members, ba
     is_one_cluster(members, "monday")
 
 
-@pytest.mark.campaign
-@pytest.mark.skipif(not RELEASED, reason="the released versions are not built")
-def test_directories_that_a_released_version_restored(members):
-    def released(*arguments):
-        subprocess.run([RELEASED[-1], *map(str, arguments)], check=True, capture_output=True, timeout=120)
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("TEST_COORDD", RELEASED[-1])
-        with Node(members.directory / "old") as node:
-            put(node, "day", "sunday")
-            released("backup", members.directory / "file", "--endpoints", f"http://127.0.0.1:{node.port}")
-    for name in members.nodes:
-        released("restore", members.directory / "file", "--data-dir", members[name].data, "--name", name)
-    members.launch()
-    is_one_cluster(members, "sunday")
-
-
 def test_blanks_in_the_member_list_are_ignored(members):
     listed = ", ".join(f"{name} = {members.address(name)}" for name in members.founders)
     for name in members.founders:
         members.make(name, "--initial-cluster", f" {listed},\r\n")
-    members.launch()
-    assert [(member["name"], member["peer"]) for member in agreed(members)["members"]] == [
+    members.start()
+    assert sorted((member["name"], member["peer"]) for member in agreed(members)["members"]) == [
         (name, members.address(name)) for name in members.founders]

@@ -30,7 +30,7 @@ def test_a_member_is_repaired_and_replaced_on_disks_that_are_mostly_full(tmp_pat
             assert leader.request("POST", f"/v1/locks/{next(numbers)}/acquire?ttl=1h")[0] == 201
             return "installed a snapshot" in victim.log_text() and cluster.member("n3", "n1")["role"] == "follower"
 
-        for harm in lambda data: os.truncate(data / "state-1/data.mdb", 50_000_000), shutil.rmtree:
+        for harm in lambda data: os.truncate(next(data.glob("state-*/data.mdb")), 50_000_000), shutil.rmtree:
             cluster.kill9("n3")
             harm(victim.data)
             cluster.launch("n3")

@@ -18,7 +18,9 @@ from datetime import datetime
 
 import pytest
 
+from tests.support.backups import coordd
 from tests.support.node import Node, binary, preloading
+from tests.support.waiting import printed_join
 
 SHIM = os.environ.get("TEST_SHIM")
 plain = pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim goes with the plain build")
@@ -220,11 +222,15 @@ def test_a_compressed_backup_is_named(saved, run, tmp_path):
         assert not (tmp_path / "new").exists()
 
 
+def first_revision(directory):
+    return int(re.search(r"created a new data directory.* applied=(\d+)", (directory / "log").read_text())[1])
+
+
 def test_restore_and_recover_say_what_they_turn_back(saved, tmp_path):
     for command in (["restore", saved, "--data-dir", tmp_path / "new"], ["recover", "--data-dir", tmp_path / "old" / "data"]):
         said = subprocess.run([binary(), *command], capture_output=True, text=True, check=True).stdout
         revision, when = re.search(r"ends at revision (\d+), written at (\S+)Z", said).groups()
-        assert KEYS <= int(revision) < 10 * KEYS
+        assert KEYS <= int(revision) - first_revision(tmp_path / "old") < 10 * KEYS
         assert abs(datetime.fromisoformat(when + "+00:00").timestamp() - saved.stat().st_mtime) < 600
         assert all(word in said for word in ("Counters", "tasks", "locks", "idempotency key")), said
 
@@ -238,6 +244,23 @@ def test_wrong_use(run, tmp_path):
     (tmp_path / "empty").mkdir()
     code, said = run("recover", "--data-dir", tmp_path / "empty")
     assert code == 1 and "holds no data of a node" in said
+
+
+def test_rejoin_fails_with_the_procedure_for_a_lost_disk(saved, run):
+    data = saved.parent / "old" / "data"
+    code, said = run("recover", "--rejoin", "--data-dir", data)
+    assert code == 2 and "stop the node, move its data directory away, and start it again" in said
+    with Node(data.parent) as node:
+        has_all(node)
+
+
+@pytest.mark.parametrize("settings, address", [
+    ("", "HOST:7401"), ("peer-listen = 0.0.0.0:7501", "HOST:7401"), ("peer-listen = 127.0.0.1:7501", "127.0.0.1:7501"),
+    ("peer-listen = :7501\nadvertise-peer = localhost:7502", "localhost:7502")])
+def test_restore_and_recover_print_the_setting_for_the_other_nodes(saved, tmp_path, settings, address):
+    (tmp_path / "settings").write_text(settings + "\n")
+    for command in ["restore", saved], ["recover"]:
+        assert printed_join(coordd(*command, "--data-dir", tmp_path / "new", "--config", tmp_path / "settings")) == address
 
 
 def test_a_node_that_differed_is_not_recovered_unseen(saved, run):
@@ -323,7 +346,7 @@ def test_a_recovery_that_was_killed_leaves_the_old_or_the_new(saved, run, tmp_pa
         with Node(directory) as node:
             clusters.append(has_all(node))
             revision = node.request("GET", "/v1/cluster")[2]["commit_index"]
-            assert (revision > 2**39) == (clusters[-1] != clusters[0])
+            assert (revision > first_revision(old.parent) + 10 * KEYS) == (clusters[-1] != clusters[0])
         shutil.rmtree(directory)
         if ended:
             break

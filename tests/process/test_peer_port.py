@@ -1,13 +1,44 @@
-"""How the peer port accepts connections."""
+"""Which nodes have a peer port, and how it accepts connections."""
 
 import contextlib
 import signal
 import socket
 import subprocess
+from pathlib import Path
 
 from tests.support.authority import client_context
-from tests.support.cluster import free_ports
+from tests.support.cluster import STEADY, Cluster, free_ports
 from tests.support.node import TOP, Node, until
+from tests.support.waiting import all_vote
+
+
+def listening_ports(node):
+    sockets = {path.readlink().name for path in Path(f"/proc/{node.pid}/fd").iterdir()}
+    rows = [line.split() for file in Path(f"/proc/{node.pid}/net").glob("tcp*") for line in file.read_text().splitlines()[1:]]
+    return {int(row[1].rpartition(":")[2], 16) for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in sockets}
+
+
+def test_a_node_has_peers_only_while_it_has_a_peer_setting(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 0, *STEADY)) as cluster:
+        with Node(tmp_path / "n1") as alone:
+            assert listening_ports(alone) == {alone.port}
+            member = {"name": "n2", "id": "00000000000000ab", "peer": f"127.0.0.1:{free_ports(1)[0]}"}
+            status, _, problem = alone.request("POST", "/v1/cluster/members", member)
+            assert (status, problem["code"]) == (422, "change_refused") and "restart it with --peer-listen" in problem["detail"]
+            assert alone.request("POST", "/v1/cluster/init")[2]["created"] is False
+            assert alone.request("PUT", "/v1/kv/order", "paid")[0] == 201
+
+        cluster.make("n1")
+        cluster.restart("n1")  # It has data, so it needs no coordd init.
+        assert listening_ports(cluster["n1"]) == {cluster.ports["n1"], cluster.peer_ports["n1"]}
+        all_vote(cluster.join("n2", "n1"))
+        cluster.kill9("n1", "n2")
+        for name in "n1", "n2":
+            node = Node(tmp_path / name).launch()
+            assert node.wait_exit() == 2 and "needs a peer setting; start it with --peer-listen" in node.log_text()
+        cluster.launch()
+        cluster.wait_ready()
+        assert cluster["n2"].request("GET", "/v1/kv/order")[2] == "paid"
 
 
 def test_a_port_without_a_host_accepts_both_ip_versions(tmp_path):

@@ -14,7 +14,7 @@ def subjects(view, code):
 
 
 DIGEST_ENTRIES = 1024
-DIFFERS = "state-1/data.mdb is damaged: the state of this node differs"
+DIFFERS = "/data.mdb is damaged: the state of this node differs"
 
 
 def write_past_a_digest(cluster, name):
