@@ -128,6 +128,7 @@ static const struct record join_record = RECORD("wire_join", wire_join, join_fie
 static const struct field founded_fields[] = {
     FIELD(1, UINT, wire_founded, cluster, "cluster"),
     FIELD(2, TEXT, wire_founded, config, "config"),
+    FIELD(3, TEXT, wire_founded, bootstrap, "founding"),
 };
 static const struct record founded_record = RECORD("wire_founded", wire_founded, founded_fields);
 
@@ -224,7 +225,12 @@ static const struct field addresses_fields[] = {
 };
 static const struct record addresses_record = RECORD("wire_addresses", wire_addresses, addresses_fields);
 
-static const struct record founding_record = {"wire_founding", sizeof(struct wire_founding), NULL, 0};
+static const struct field founding_fields[] = {
+    FIELD(1, TEXT, wire_founding, names, "names"),
+    FIELD(2, TEXT, wire_founding, founder, "founder"),
+    FIELD(3, BOOL, wire_founding, alone, "alone"),
+};
+static const struct record founding_record = RECORD("wire_founding", wire_founding, founding_fields);
 
 static const struct field restored_fields[] = {
     FIELD(1, UINT, wire_restored, first_index, "first_index"),

@@ -119,7 +119,8 @@ struct wire_join {
 
 struct wire_founded {
     uint64_t cluster;
-    struct slice config; /* The current configuration (raft_config_encode). */
+    struct slice config;    /* The current configuration (raft_config_encode). */
+    struct slice bootstrap; /* Version 0.10 sends it, and it is ignored. An unknown field fails to decode. */
 };
 
 struct wire_chunk {
@@ -213,7 +214,8 @@ struct wire_addresses {
 
 /* A node without a cluster asks a member for its configuration. */
 struct wire_founding {
-    uint8_t nothing;
+    struct slice names, founder; /* Version 0.10 sends all three, and they are ignored. */
+    bool alone;
 };
 
 struct wire_restored {
