@@ -26,7 +26,7 @@ static const struct usage usage = {
         {"wait", "DURATION", "Give up after this time, and exit with 124 (default: no limit)", true}}};
 
 /* A reason that lasts less than QUIET_MS is an ordinary step, and is not printed. */
-enum { PAUSE_MS = 100, QUIET_MS = 1000 };
+enum { PAUSE_MS = 100, QUIET_MS = 3000 };
 
 struct progress {
     char reason[sizeof((struct response *)NULL)->reason];
@@ -38,6 +38,10 @@ static void show_progress(const struct cli_args *args, struct progress *progress
                           const struct response *response)
 {
     const char *detail = response_string(response, "detail"), *reason = *detail ? detail : response->reason;
+    /* The reason for a failed connection includes its duration. */
+    if (!response->status)
+        reason = response->was_sent ? "waiting for the node to respond"
+                                    : "waiting for a node at --endpoints to start";
     if (strcmp(reason, progress->reason) != 0) {
         *progress = (struct progress){.since_ms = boot_ms()};
         snprintf(progress->reason, sizeof progress->reason, "%s", reason);
@@ -88,10 +92,11 @@ static struct client *repeat(struct cli_args *args, const struct endpoints *endp
     struct client *client = client_for(args, endpoints->items);
     bool has_node = false;
     size_t at = 0, joiners = 0;
-    while (client && !client_send(client, &request, response) && boot_ms() < until_ms) {
+    while (client && !client_send(client, &request, response)) {
         bool is_joiner = strcmp(response_string(response, "code"), "change_refused") == 0;
         joiners = is_joiner ? joiners + 1 : 0;
         if (is_joiner ? joiners == endpoints->count : !may_succeed_later(response)) break;
+        if (!is_joiner && boot_ms() >= until_ms) break;
         has_node |= response->was_sent && !is_joiner;
         if (shows_a_cluster(response)) request.target = "/v1/cluster/init?only_wait=true";
         if (has_node || !at) show_progress(args, &progress, response);
