@@ -282,7 +282,9 @@ type Cluster struct {
 	Warning         string           `json:"warning,omitempty"`
 }
 
-type ClusterInitArgs struct{}
+type ClusterInitArgs struct {
+	OnlyWait *bool `json:"only_wait,omitempty"`
+}
 
 type ClusterInitialized struct {
 	ClusterID string `json:"cluster_id"`

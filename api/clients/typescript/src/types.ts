@@ -35,7 +35,7 @@ export interface ClusterLink { to: string; connected: boolean; rtt_ms: number | 
 export interface ClusterMember { name: string; id: string; role: string; peer: string; healthy: boolean; match_index: number; lag: number; silent_ms: number; link: string; version: string | null; level: number | null; clock_ahead_ms: number | null; clock_behind_ms: number | null; etcd_url: string | null; problem: string | null; scrub_age_ms: number | null; disk: string | null; disk_free_bytes: number | null; data_bytes: number | null; down_since: string | null; request_rate: number | null; busiest_client: string | null; busiest_client_rate: number | null; links: Array<ClusterLink> }
 export interface ClusterProblem { code: string; severity: string; detail: string; advice: string; member: string | null; object: string | null }
 export interface Cluster { cluster_id: string; leader: string | null; term: number; commit_index: number; change_index: number; members: Array<ClusterMember>; note: string | null; level: number; access_control: boolean; label: string | null; status: string; problems: Array<ClusterProblem>; problems_omitted: number; last_backup: string | null; warning?: string }
-export type ClusterInitArgs = Record<never, never>;
+export interface ClusterInitArgs { only_wait?: boolean | undefined }
 export interface ClusterInitialized { cluster_id: string; created: boolean; voters: number; warning?: string }
 export interface ClusterPromoteArgs { name: string; id?: string | undefined }
 export interface ClusterRemoveArgs { name: string; id?: string | undefined }

@@ -364,6 +364,7 @@ public final class Api {
         private ClusterInitArgs() {}
         @Override public String operationName() { return "cluster.init"; }
         @Override public Class<ClusterInitialized> resultType() { return ClusterInitialized.class; }
+        public ClusterInitArgs onlyWait(boolean onlyWait) { return with("only_wait", onlyWait); }
     }
 
     public record ClusterInitialized(
