@@ -145,6 +145,9 @@ def test_the_service(machines):
     assert "log-level = debug" in machine("cat", "/etc/coordd/coordd.conf")
     until(held, "the lock has outlived the upgrade", 120, 0.1)
 
+    machine("sh", "-ec", "dpkg --remove coordd; dpkg -i /newer.deb")
+    until(held, "the enabled service returns with its package", 120, 0.1)
+
     machine("sh", "-c", f"echo secret >{SECRET}")
     told = machine("sh", "-c", "dpkg --purge coordd 2>&1")
     assert "The data of coordd is kept" in told and "kept in /etc/coordd: cluster-secret" in told
