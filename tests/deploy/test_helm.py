@@ -57,6 +57,11 @@ def may_init(api, name):
     return bool(job) and int(permit(api, name) or 0) > time.time()
 
 
+def add_claim(api, name):
+    api("POST", "/api/v1/namespaces/test/persistentvolumeclaims", {"metadata": {"name": name}, "spec": {
+        "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+
+
 def environment(container, name, ports, secrets):
     """Returns the container's variables, with local paths and loopback addresses."""
     variables = {}
@@ -121,23 +126,41 @@ def test_secrets_and_backups_survive_an_upgrade_and_a_reinstallation(api):
     assert {"resourceName": "memory", "restartPolicy": "RestartContainer"} in pod["resizePolicy"]
     helm(api, "uninstall", "kept")
     assert "deletionTimestamp" not in get(api, "pvc", "coordd-kept-backups")["metadata"]
-    install(api, "kept", "replicas=5")
+    install(api, "kept", "replicas=5,init=false")
     assert get(api, "secret", "coordd-kept")["data"] == secret
 
 
 @pytest.mark.parametrize("release, flags", [("hooks", []), ("no-hooks", ["--no-hooks"])])
-def test_no_upgrade_rollback_or_reinstallation_may_create_a_cluster(api, release, flags):
+def test_no_upgrade_or_rollback_may_create_a_cluster(api, release, flags):
     name, values = f"coordd-{release}", "--set=image=coordd,skipCheck=true"
     helm(api, "install", release, CHART, values)
     assert may_init(api, name)
+    pytest.raises(AssertionError, helm, api, "upgrade", release, CHART, values, *flags).match("has not created the cluster yet")
+    api.kubectl("patch", "job", f"{name}-init", "--subresource=status", "--type=merge", "-p", '{"status": {"succeeded": 1}}')
+    helm(api, "upgrade", release, CHART, values, "--dry-run=server")
     for command in (["upgrade", release, CHART, values, "--set=init=true"], ["rollback", release, "1"],
                     ["rollback", release, "2"], ["rollback", release, "3"], ["upgrade", release, CHART, values]):
         helm(api, *command, *flags)
         assert not may_init(api, name), command
-    for more, expected in ([], False), (["--set=init=true"], True), ([], False):
-        helm(api, "uninstall", release)
-        notes = helm(api, "install", release, CHART, values, *more)
-        assert may_init(api, name) == expected != ("coordd init" in notes)
+
+
+def test_a_reinstallation_creates_a_cluster_only_on_request(api):
+    def reinstall(*flags):
+        helm(api, "uninstall", "again", "--ignore-not-found")
+        notes = helm(api, "install", "again", CHART, "--set=image=coordd", *flags)
+        assert may_init(api, "coordd-again") != ("coordd init" in notes)
+        return may_init(api, "coordd-again")
+
+    assert reinstall()
+    add_claim(api, "data-coordd-again-0")
+    pytest.raises(AssertionError, reinstall).match("--set init=true")  # The first installation may have failed.
+    assert reinstall("--set=init=true")
+    api.kubectl("delete", "configmap", "coordd-again-init")
+    assert not reinstall()
+    api.kubectl("patch", "pvc", "data-coordd-again-0", "-p", '{"metadata": {"finalizers": null}}')
+    api.kubectl("delete", "pvc", "data-coordd-again-0")
+    pytest.raises(AssertionError, reinstall).match("--set init=true")
+    assert not reinstall("--set=init=false")
 
 
 @pytest.mark.parametrize("release, values, expected", [
@@ -145,8 +168,7 @@ def test_no_upgrade_rollback_or_reinstallation_may_create_a_cluster(api, release
     ("joining", "settings.join=other:7401", False), ("volumes", "replicas=3", False)])
 def test_which_installation_creates_a_cluster(api, release, values, expected):
     if release == "volumes":
-        api("POST", "/api/v1/namespaces/test/persistentvolumeclaims", {"metadata": {"name": "data-coordd-volumes-0"}, "spec": {
-            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+        add_claim(api, "data-coordd-volumes-0")
     helm(api, "install", release, CHART, f"--set=image=coordd,{values}")
     assert may_init(api, f"coordd-{release}") == expected
 
