@@ -34,7 +34,7 @@ static struct host {
 
 static struct host *current;
 static const char *top;
-static uint64_t longest_turn;
+static uint64_t first_index, longest_turn;
 
 /* The data need not survive a power loss. */
 int fdatasync(int file) // NOLINT(readability-inconsistent-declaration-parameter-name): those are reserved
@@ -201,7 +201,7 @@ struct call_chain cluster_call(struct call_chain calls)
 
 uint64_t cluster_applied(void)
 {
-    return hosts[0].node->apply.index;
+    return hosts[0].node->apply.index - first_index;
 }
 
 uint64_t cluster_count_rows(void)
@@ -237,19 +237,21 @@ static bool is_ready(const struct host *host)
     return mailbox_view(host->node->settings.mailbox).ready;
 }
 
-static void ask_to_create(void)
+static void create_cluster(void)
 {
     struct call *call = cluster_new_call("cluster.init", SLICE("{}"));
     cluster_call(one_call(call));
     CHECK(call->response.outcome == OUTCOME_STARTING);
     call_free(call);
+    RUN_UNTIL(hosts[0].node->raft);
+    first_index = hosts[0].node->apply.index;
 }
 
 void cluster_start(const char *directory)
 {
     top = directory;
     open_node(&hosts[0]);
-    if (!hosts[0].node->raft) ask_to_create();
+    if (!hosts[0].node->raft) create_cluster();
     RUN_UNTIL(is_ready(&hosts[0]) && level_of(hosts[0].node->rows) == LEVEL_NEWEST);
 }
 

@@ -22,7 +22,7 @@ void cluster_settle(void);
 struct call *cluster_new_call(const char *operation, struct slice json);
 /* Submits the calls to the first node, and returns them with their responses. */
 struct call_chain cluster_call(struct call_chain calls);
-/* Returns the index of the last entry that the first node has applied. */
+/* Returns the number of entries that the first node has applied since it has created its cluster. */
 uint64_t cluster_applied(void);
 /* Counts the rows of the first node, except for the history. */
 uint64_t cluster_count_rows(void);

@@ -189,8 +189,8 @@ void kind_create(const struct kind *kind, size_t count)
     }
 }
 
-void kind_pad_log(uint64_t index)
+void kind_pad_log(uint64_t entries)
 {
     static const struct kind nothing = {"nothing", "txn", .arguments = "{}"};
-    if (index > cluster_applied()) kind_create(&nothing, index - cluster_applied());
+    if (entries > cluster_applied()) kind_create(&nothing, entries - cluster_applied());
 }

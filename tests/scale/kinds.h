@@ -19,7 +19,7 @@ struct kind {
 const struct kind *kinds_list(struct arena *arena);
 /* Creates the objects in the cluster (cluster.h). */
 void kind_create(const struct kind *kind, size_t count);
-/* Appends entries that change nothing, until the log reaches that index. */
-void kind_pad_log(uint64_t index);
+/* Appends entries that change nothing, until the log has that many. */
+void kind_pad_log(uint64_t entries);
 
 #endif

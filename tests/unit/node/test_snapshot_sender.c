@@ -124,6 +124,7 @@ static void a_growing_state_moves_the_stream_into_a_spool_while_that_fits(void *
 static void the_log_is_kept_while_a_member_makes_progress(void **state)
 {
     enum { STEPS = 4 };
+    uint64_t first = node->apply.index;
     (void)state;
     for (int i = 0; i < 2 * STEPS; i++) {
         fake_node_create_lease(node, 600000);
@@ -131,7 +132,7 @@ static void the_log_is_kept_while_a_member_makes_progress(void **state)
         commit();
     }
     fake.raft.peer_count = 1;
-    for (uint64_t match = 1; match <= STEPS; match++) {
+    for (uint64_t match = first; match < first + STEPS; match++) {
         fake.raft.peers[0] =
             (struct raft_peer_status){.node = 2, .match = match, .state = RAFT_PEER_REPLICATE};
         run(MANY_TURNS);
@@ -154,11 +155,11 @@ static void an_elected_leader_sends_a_snapshot_before_it_serves(void **state)
 /* Returns whether the snapshot prevents the trimming of a log of `log_mib`, on a disk with `free_mib`. */
 static bool holds_the_log(uint64_t log_mib, int64_t free_mib)
 {
-    enum { LATER_INDEX = 1000 };
+    uint64_t later = node->apply.index + 1000;
     fake.log.bytes = log_mib << 20;
     faults.free_bytes = free_mib << 20;
     run(2 * FEW_TURNS); /* The node checks its free space once a second. */
-    return snapshot_sender_keep(node, LATER_INDEX) < LATER_INDEX;
+    return snapshot_sender_keep(node, later) < later;
 }
 
 static void a_member_that_never_finishes_holds_a_bounded_log(void **state)
