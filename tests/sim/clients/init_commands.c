@@ -13,6 +13,7 @@ enum { PAUSE_MS = 100, START_SPREAD_MS = 2500, REPEAT_SPREAD_MS = 4000, FINISH_M
 static struct init_command {
     struct connection connection;
     bool is_running;
+    bool only_waits; /* A response has shown that a cluster exists. */
     uint64_t next_ms;
 } commands[NODES_MAX + 1]; /* by the number of the node */
 
@@ -29,6 +30,9 @@ static void told(struct connection *connection, const struct call *call)
     struct init_command *command = connection->owner;
     enum outcome outcome = call->response.outcome;
     command->next_ms = world.now_ms + PAUSE_MS;
+    command->only_waits |= outcome == OUTCOME_NO_LEADER;
+    if (call->response.shape == operation_cluster_init->refusal)
+        command->only_waits |= view_bool(call->response.shape, call->response.result, "cluster_exists");
     if (outcome_facts(outcome)->status == 503) return;
     command->is_running = false;
     if (outcome == OUTCOME_CHANGE_REFUSED && connection->at->joins) return;
@@ -47,6 +51,7 @@ static void start(size_t number, uint64_t at_ms)
         connection_open(&command->connection);
     }
     command->is_running = true;
+    command->only_waits = false;
     command->next_ms = at_ms;
 }
 
@@ -81,7 +86,7 @@ void init_commands_step(void)
         command->next_ms = world.now_ms + PAUSE_MS;
         command->is_running = nodes[n].present; /* The operator gives up on a machine that is switched off. */
         if (!command->is_running || !nodes[n].node) continue;
-        struct call *call = make_call("cluster.init", "");
+        struct call *call = make_call("cluster.init", command->only_waits ? "only_wait=true" : "");
         call->request.caller = &admin;
         connection_ask_at(&command->connection, &nodes[n], call);
     }

@@ -36,7 +36,8 @@ void judge_creation_calls(const struct sim_node *sim, struct call_chain calls)
     CHAIN_EACH (call, &calls, link) {
         if (call->request.operation != operation_cluster_init) continue;
         requests[sim->number].process = sim->process;
-        requests[sim->number].until_ms = node_clock_ms(sim) + LAPSE_MS;
+        bool only_waits = ((const struct cluster_init_args *)call->request.args)->only_wait;
+        requests[sim->number].until_ms = only_waits ? 0 : node_clock_ms(sim) + LAPSE_MS;
         if (!cluster.id && has_rival(sim)) mark(MARK_INIT_CONTESTED);
         if (init_commands_succeeded() && sim->node->cluster.bootstrap && !sim->joins)
             mark(MARK_INIT_AT_EMPTIED_MEMBER);

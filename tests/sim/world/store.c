@@ -463,6 +463,7 @@ bool store_create(struct raftlog_creation *creation, char *error, size_t error_s
 static bool create(const struct datadir_settings *settings, char *error, size_t error_size)
 {
     struct raftlog_creation creation = {.identity.cluster = settings->joined};
+    if (settings->members) creation.config = *settings->members;
     if (!settings->joined) {
         judge_creation_attempt(sim_current);
         struct raft_member self = {.node = sim_current->id, .membership = RAFT_VOTER};

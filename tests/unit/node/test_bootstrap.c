@@ -90,11 +90,15 @@ static void a_node_joins_although_the_configuration_after_the_greeting_is_lost(v
 static void a_dialed_node_joins_only_in_the_place_of_the_member_of_its_name(void **state)
 {
     (void)state;
-    const struct raft_member *member =
-        raft_config_member(raft_config_in_force(world.leader.raft), follower_id());
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): the cores of the test network have no addresses
+    struct raft_member *member = (struct raft_member *)(uintptr_t)node_member(&world.leader, follower_id());
+    snprintf(member->address, sizeof member->address, "%s", peers_address(NULL));
     assert_null(join_after_greeting(false, member->node));
     memcpy(joiner.identity.name, member->name, sizeof member->name);
     assert_null(join_after_greeting(false, JOINER + 1));
+    member->address[0]++;
+    assert_null(join_after_greeting(false, member->node));
+    member->address[0]--;
     assert_non_null(join_after_greeting(false, member->node));
 }
 

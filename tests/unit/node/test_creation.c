@@ -10,7 +10,7 @@
 
 enum { TURN_MS = 100, LAPSE_MS = 10000, LONG_MS = 3 * LAPSE_MS };
 enum peer_state { DOWN, EMPTY, CREATING, MEMBER };
-enum request { WITHOUT_REQUEST, WITH_REQUEST };
+enum request { WITHOUT_REQUEST, WITH_REQUEST, WITH_ONLY_WAIT };
 
 #define LIST "n1=127.0.0.1:1,n2=127.0.0.1:2,n3=127.0.0.1:3"
 
@@ -80,12 +80,13 @@ static bool creates_within(uint64_t duration_ms, enum request request)
         add_frames(&frames, 3, higher);
         fake.network.arrived = frames.first;
         fake.network.count = 0;
-        if (request == WITH_REQUEST) {
+        if (request != WITHOUT_REQUEST) {
             struct call *call = call_new();
             call->request =
                 (struct call_request){.operation = operation_cluster_init,
                                       .args = arena_alloc(&call->arena, operation_cluster_init->args->size),
                                       .arrived_ms = fake.clock.now_ms};
+            ((struct cluster_init_args *)call->request.args)->only_wait = request == WITH_ONLY_WAIT;
             mailbox_submit(node->settings.mailbox, one_call(call));
         }
         node_turn(node);
@@ -107,6 +108,7 @@ static void only_a_request_creates_a_cluster(void **state)
 {
     start(*state, LIST);
     assert_false(creates_within(LONG_MS, WITHOUT_REQUEST));
+    assert_false(creates_within(LONG_MS, WITH_ONLY_WAIT));
     expect_creation();
 }
 
