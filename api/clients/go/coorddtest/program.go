@@ -53,22 +53,29 @@ func (n *Node) run(directory string, flags []string, command ...string) (address
 	kill := func() { _ = process.Process.Kill() }
 	n.t.Cleanup(func() { kill(); _ = process.Wait() })
 	defer time.AfterFunc(startLimit, kill).Stop()
-	if address, log = awaitAddress(output); address == "" {
+	address, ready, log := awaitAddress(output)
+	if address == "" {
 		_ = process.Wait()
 		rejected = process.ProcessState.ExitCode() == usageError
+	} else if !ready { // A node with a peer setting waits for this command.
+		create := exec.Command(binary, "init", "--endpoints", address, "--wait", startLimit.String())
+		create.Env = process.Env
+		if text, err := create.CombinedOutput(); err != nil {
+			return "", false, string(text)
+		}
 	}
 	return address, rejected, log
 }
 
-func awaitAddress(output io.Reader) (address, log string) {
+func awaitAddress(output io.Reader) (address string, ready bool, log string) {
 	var seen []string
 	for lines := bufio.NewScanner(output); lines.Scan(); seen = append(seen, lines.Text()) {
 		var line struct{ Fact, Listen string }
-		if json.Unmarshal(lines.Bytes(), &line) == nil && line.Fact == "ready" {
+		if json.Unmarshal(lines.Bytes(), &line) == nil && (line.Fact == "ready" || strings.HasPrefix(line.Fact, "listening:")) {
 			go io.Copy(io.Discard, output)
 			address, _, _ = strings.Cut(line.Listen, ",")
-			return address, ""
+			return address, line.Fact == "ready", ""
 		}
 	}
-	return "", strings.Join(seen, "\n")
+	return "", false, strings.Join(seen, "\n")
 }

@@ -29,27 +29,34 @@ final class Program {
     private final Thread shutdownHook = new Thread(this::destroy);
     private final Path directory;
     private final Process process;
+    private volatile boolean needsInit;
 
     private Program(String rejection, String... flags) throws IOException {
         this.rejection = rejection;
         directory = Files.createTempDirectory("coordd-test");
-        ProcessBuilder builder = new ProcessBuilder(System.getenv().getOrDefault("COORD_BINARY", "coordd"));
+        ProcessBuilder builder = command();
         builder.command().addAll(rejection == null ? List.of("sandbox")
                 : List.of("serve", "--data-dir", directory.resolve("data").toString()));
         builder.command().addAll(List.of("--listen", "127.0.0.1:0", "--log-format", "json"));
         builder.command().addAll(List.of(flags));
-        builder.environment().keySet().removeIf(name -> name.startsWith("COORDD_"));
         builder.environment().put("TMPDIR", directory.toString());
         if (rejection == null) { // If this process is killed, the sandbox exits and deletes the directory.
             builder.environment().put("COORDD_SANDBOX_FIXTURE", "1");
         }
         try {
-            process = builder.redirectErrorStream(true).start();
+            process = builder.start();
         } catch (IOException e) {
             Files.delete(directory);
             String advice = "; put coordd on PATH, set COORD_BINARY to its path, or set COORDD_SANDBOX_URL";
             throw new IOException(e.getMessage() + advice, e);
         }
+    }
+
+    private static ProcessBuilder command(String... arguments) {
+        ProcessBuilder builder = new ProcessBuilder(System.getenv().getOrDefault("COORD_BINARY", "coordd"));
+        builder.command().addAll(List.of(arguments));
+        builder.environment().keySet().removeIf(name -> name.startsWith("COORDD_"));
+        return builder.redirectErrorStream(true);
     }
 
     /** Runs a sandbox, or an ordinary node if a sandbox does not accept the flags. */
@@ -73,6 +80,9 @@ final class Program {
         boolean started = false;
         try {
             url.get(1, TimeUnit.MINUTES);
+            if (needsInit) {
+                createCluster();
+            }
             started = true;
             return this;
         } catch (ExecutionException | TimeoutException e) {
@@ -85,13 +95,24 @@ final class Program {
         }
     }
 
+    /** A node with a peer setting waits for this command. */
+    private void createCluster() throws IOException, InterruptedException {
+        Process init = command("init", "--endpoints", url(), "--wait", "1m").start();
+        String output = new String(init.getInputStream().readAllBytes(), UTF_8);
+        if (init.waitFor() != 0) {
+            throw new IOException("the node did not start: " + output);
+        }
+    }
+
     private void readLog() {
         StringJoiner seen = new StringJoiner("\n");
         try (BufferedReader log = process.inputReader(UTF_8)) {
             for (String line = log.readLine(); line != null; line = log.readLine()) {
                 if (!url.isDone()) {
                     seen.add(line);
-                    if (line.startsWith("{") && Json.parse(line).get("fact").equals(Json.of("ready"))) {
+                    String fact = line.startsWith("{") ? Json.parse(line).get("fact").as(String.class) : "";
+                    if (fact.equals("ready") || fact.startsWith("listening:")) {
+                        needsInit = !fact.equals("ready");
                         url.complete("http://" + Json.parse(line).get("listen").as(String.class).split(",")[0]);
                     }
                 }
