@@ -47,9 +47,10 @@ def test_other_requests_are_not_replayed(client, name):
 
 def test_only_its_own_identity_gets_a_replay(guarded):
     tokens = [make_token(guarded, name, ("/queues/q", "use")) for name in ("owner", "other")]
-    ask(guarded, tokens[0], "POST", "/v1/batch", {"requests": [array("q") | {"idempotency_key": "k"}]})
+    batch = ask(guarded, tokens[0], "POST", "/v1/batch", {"requests": [array("q") | {"idempotency_key": "k"}]})[2]
+    ids = [int(task["id"]) for task in batch["responses"][0]["body"]["tasks"]]
     retries = [ask(guarded, token, "POST", "/v1/queues/q/tasks", {}, **{"Idempotency-Key": "k/1"}) for token in tokens]
-    assert [body["id"] for _, _, body in retries] == ["2", "13"]
+    assert [int(body["id"]) for _, _, body in retries] == [ids[1], ids[-1] + 1]
 
 
 def test_a_transaction_is_not_separable(client, name):

@@ -74,14 +74,19 @@ def test_a_task_that_starts_during_a_warm_shutdown_is_acknowledged(site, node):
     assert (site.runs(), queue(node)["done"], queue(node)["length"]) == ([("late", "-")], 2, 0)
 
 
+def newest_claimed(node):
+    return max(int(task["id"]) for task in node.request("GET", "/v1/queues/celery.celery/tasks?state=claimed")[2]["tasks"])
+
+
 def test_a_worker_that_has_lost_its_claims_discards_the_prefetched_tasks(site, node):
     results = [site.send("record", label, "finish") for label in ("running", "prefetched")]
     worker = site.worker("w", "-c", "1", "--without-mingle")
     site.started("running")
+    task = newest_claimed(node)
     worker.process.send_signal(signal.SIGSTOP)
     until(lambda: queue(node)["totals"]["lost"] == 2, "the claims expire", pause_s=0.2)
     worker.process.send_signal(signal.SIGCONT)
-    worker.logs("lost task 'celery.celery/2'")
+    worker.logs(f"lost task 'celery.celery/{task}'")
     (site.directory / "finish").touch()
     until(lambda: queue(node)["done"] == 2, "the tasks are done", pause_s=0.2)
     assert all(result.get(WAIT) for result in results) and site.runs().count(("prefetched", "w")) == 1
@@ -93,7 +98,7 @@ def test_a_prefetched_task_does_not_start_after_its_claim_alone_was_lost(site, n
     worker = site.worker("w", "-P", pool, "-c", "1", "--without-mingle")
     site.started("running")
     worker.logs(site.send("record", "prefetched").id)
-    task = max(each["id"] for each in node.request("GET", "/v1/queues/celery.celery/tasks?state=claimed")[2]["tasks"])
+    task = newest_claimed(node)
     lease = node.request("GET", f"/v1/queues/celery.celery/tasks/{task}")[2]["lease"]
     assert node.request("DELETE", f"/v1/leases/{lease}")[0] == 204
     worker.logs(f"celery.celery/{task}")  # The worker has noticed the loss.
@@ -194,7 +199,8 @@ def test_every_priority_overtakes_an_old_backlog(site, node, reverse):
     for priority in sorted([0, 1, 2, 9, 20, 100, 255], reverse=not reverse):
         site.send("echo", 1, priority=priority)
     tasks = node.request("POST", "/v1/queues/celery.celery/claim?max=7")[2]["tasks"]
-    assert [task["id"] for task in tasks] == list("7654321")
+    ids = [int(task["id"]) for task in tasks]
+    assert len(ids) == 7 and ids == sorted(ids, reverse=True)
 
 
 @pytest.mark.campaign

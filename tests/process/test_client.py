@@ -336,11 +336,13 @@ def test_call(node, client, tmp_path):
     (tmp_path / "tasks").write_text('[{"payload":1},{"payload":{"n":12345678901234567890}}]')
     with open(tmp_path / "tasks", encoding="utf-8") as tasks:
         assert len(call("queue.enqueue", "a/b &", "@-", stdin=tasks)[1].splitlines()) == 2
-    assert call("queue.enqueue", "a/b &", "payload=5", "key=@x&=\u00e9", "after=1,2", "on_dep_fail=run")[0] == 0
+    first, second = sorted(int(task["id"]) for task in node.request("GET", "/v1/queues/a%2Fb%20%26/tasks")[2]["tasks"])
+    assert call("queue.enqueue", "a/b &", "payload=5", "key=@x&=\u00e9", f"after={first},{second}", "on_dep_fail=run")[0] == 0
     assert call("queue.enqueue", "a/b &", "payload=" + "x" * 50000)[0] == 0
     payloads = [task["payload"] for task in node.request("GET", "/v1/queues/a%2Fb%20%26/tasks?payload=true")[2]["tasks"]]
     assert sorted(map(str, payloads)) == ["1", "5", "x" * 50000, "{'n': 12345678901234567890}"] and "5" in payloads
-    assert call("queue.list_tasks", "a/b &", "key=@x&=\u00e9")[1].splitlines() == ["ID  STATE", "3   blocked"]
+    assert call("queue.list_tasks", "a/b &", "key=@x&=\u00e9")[1].splitlines() == [
+        "ID".ljust(len(str(second))) + "  STATE", f"{second + 1}  blocked"]
     assert call("counter.add", "--", "by=5", "by=-3")[1].splitlines()[:2] == ["name      by=5", "value     -3"]
     assert call("--", "counter.get", "by=5")[1].splitlines()[0] == "name      by=5"
     for arguments, said in [(("counter.add", "by=5"), "a name is missing"), (("counter.add", "n", "by=x"), "by must be"),

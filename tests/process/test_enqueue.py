@@ -26,6 +26,10 @@ def tasks(client):
     return [json.loads(line) for line in ended(client("tasks", "q", "--json"))[1].splitlines()]
 
 
+def id_lines(listed):
+    return "".join(f"{task['id']}\n" for task in listed)
+
+
 def ready(node):
     return node.request("GET", "/v1/queues/q")[2].get("ready")
 
@@ -37,8 +41,8 @@ def send_line(process):
 
 @pytest.mark.parametrize("text", ['{ "a": 1.0 }', "null", '"é"\\ & %41\r\n\n'])
 def test_a_worker_receives_the_same_text(client, enqueue, tmp_path, text):
-    assert enqueue(text.encode()) == (0, "1\n", "")
-    assert enqueue(b"", text) == (0, "2\n", "")
+    printed = [enqueue(text.encode()), enqueue(b"", text)]
+    assert printed == [(0, id_lines([task]), "") for task in tasks(client)]
     assert ended(client("work", "q", "--tasks", 2, "--", "sh", "-c", "cat >>got"))[0] == 0
     assert (tmp_path / "got").read_bytes() == text.encode() * 2
 
@@ -110,14 +114,16 @@ def test_lines_stop_at_a_bad_line(node, enqueue, bad):
 
 @pytest.mark.parametrize(("encoding", "end"), [("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-8", "\r")])
 def test_lines_as_windows_and_spreadsheets_save_them(client, enqueue, encoding, end):
-    assert enqueue(f"ann{end}zoë{end}".encode(encoding), "--lines") == (0, "1\n2\n", "")
-    assert enqueue(f'[1]{end} {end}"é"{end}{end}'.encode(encoding), "--lines", "--json") == (0, "3\n4\n", "")
-    assert [task["payload"] for task in tasks(client)] == ["ann", "zoë", [1], "é"]
+    texts = enqueue(f"ann{end}zoë{end}".encode(encoding), "--lines")
+    values = enqueue(f'[1]{end} {end}"é"{end}{end}'.encode(encoding), "--lines", "--json")
+    added = tasks(client)
+    assert (texts, values) == ((0, id_lines(added[:2]), ""), (0, id_lines(added[2:]), ""))
+    assert [task["payload"] for task in added] == ["ann", "zoë", [1], "é"]
 
 
 def test_a_blank_line_of_text_becomes_a_task_with_a_warning(enqueue):
     code, out, error = enqueue(b"a\r\n\r\n", "--lines")
-    assert (code, out) == (0, "1\n2\n") and "blank lines became tasks, first at line 2" in error
+    assert (code, len(out.split())) == (0, 2) and "blank lines became tasks, first at line 2" in error
 
 
 def test_the_line_to_resume_at_counts_blank_lines(enqueue):
@@ -151,7 +157,7 @@ def test_lines_stop_if_the_ids_cannot_be_written(node, enqueue):
 def test_a_signal_reports_the_count(client):
     process = client("enqueue", "q", "--lines", stdin=PIPE)
     send_line(process)
-    assert process.stdout.readline() == "1\n"
+    assert process.stdout.readline().strip().isdigit()
     process.terminate()
     assert ended(process) == (-signal.SIGTERM, "", "coordd enqueue: added 1 task; resume at line 2\n")
 
@@ -159,7 +165,7 @@ def test_a_signal_reports_the_count(client):
 def test_an_outage_reports_the_uncertain_lines(node, client):
     process = client("enqueue", "q", "--lines", stdin=PIPE)
     send_line(process)
-    assert process.stdout.readline() == "1\n"
+    assert process.stdout.readline().strip().isdigit()
     node.kill9()
     send_line(process)
     code, _, error = ended(process)
