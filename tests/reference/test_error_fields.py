@@ -52,7 +52,7 @@ def keys(api, fail):
     fail("kv.get", key="k")
     api.call("txn", then=[{"op": "kv.put", "key": "k", "value": "v", "ttl": "10m"}])
     fail("kv.delete", key="k", if_match=1)
-    fail("kv.get", key="k", at=10**12)
+    fail("kv.get", key="k", at=10**15)
     for kind in ("lock", "election"):
         api.call("guard.put", prefix=kind, **{kind: "a"})
         fail("kv.put", key=kind, value="v")

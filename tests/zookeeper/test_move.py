@@ -17,6 +17,7 @@ from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
 from tests.support.mounts import mounted
 from tests.support.node import binary, until
+from tests.support.sandbox import Sandbox
 from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client
 from tests.zookeeper.moving import coordd, environment, tree
@@ -45,6 +46,10 @@ def source(real_zookeeper: RealZooKeeper) -> Iterator[Client]:
         yield client
     with owner(real_zookeeper) as client:
         write(client, *(wire.delete(path) for path in reversed(tree(client)) if path.split("/")[1] not in ("", "zookeeper")))
+
+
+class LowZxids(ZooKeeperNode, Sandbox):
+    """A sandbox begins at index 1, so an import must raise its zxids."""
 
 
 class OldZooKeeper(RealZooKeeper):
@@ -301,7 +306,7 @@ def subtree(client: Client, root: str) -> dict[str, tuple]:
 def test_one_application_moves_while_others_run(source: Client, real_zookeeper: RealZooKeeper, own_node: NewNode) -> None:
     write(source, create("/a", b"shared", acl=[*OPEN, *PRIVATE]), create("/a/b", bytes(500_000)), create("/a/b/c"),
           create(PausedImport.LAST), create("/a/b2", acl=PRIVATE), *[wire.set_data("/a/b/c", b"")] * 5000)
-    node = own_node("--zookeeper-timeout-max", "10m")
+    node = own_node("--zookeeper-timeout-max", "10m", kind=LowZxids)
     with owner(node) as running, contextlib.ExitStack() as stack:
         write(running, create("/lock", mode=Mode.EPHEMERAL), wire.get_children("/", watch=True))
         assert running.zxid < source.zxid
