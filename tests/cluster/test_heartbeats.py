@@ -45,14 +45,14 @@ def test_heartbeats_leave_nothing_in_the_log(shared):
 def test_batches_through_any_node(shared):
     tokens = {f"many{i}": join(shared, "n1", f"many{i}") for i in range(20)}
     for node in shared.running():
-        items = [{"group": "web", "id": member, "token": token, "load": token} for member, token in tokens.items()]
+        items = [{"group": "web", "id": member, "token": token, "load": token % 10_000} for member, token in tokens.items()]
         items.append({"group": "web", "id": "nobody", "token": 1})
         items.append({"group": "web", "id": "many0", "token": tokens["many0"] + 1})
         status, _, answer = shared[node].request("POST", "/v1/heartbeats", json.dumps({"members": items}).encode())
         assert status == 200 and answer["heartbeat_in_ms"] == 10000
         assert [each["id"] for each in answer["ok"]] == list(tokens)
         assert [(each["id"], each["code"]) for each in answer["gone"]] == [("nobody", "member_unknown"), ("many0", "member_fenced")]
-    assert all(look(shared, "n1", member)["load"] == token for member, token in tokens.items())
+    assert all(look(shared, "n1", member)["load"] == token % 10_000 for member, token in tokens.items())
 
 
 def test_heartbeats_are_refused_alike_everywhere(shared):

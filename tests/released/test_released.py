@@ -32,6 +32,8 @@ def lost(old, new, where=""):
         if "oneOf" in new and "type" in old and re.search("/(parameters|requestBody|op\\.)", where):  # it takes more than before
             return min((lost(old, choice, where) for choice in new["oneOf"]), key=len)
         new = {LEVEL: old.get(LEVEL)} | new
+        if where.endswith("/application/json"):
+            old = {key: value for key, value in old.items() if key != "example"}
         return [found for key in old if key not in TEXTS or isinstance(old[key], dict)
                 for found in (lost(old[key], new[key], f"{where}/{key}") if key in new else [f"{where}/{key}"])]
     if isinstance(old, list) and isinstance(new, list):
