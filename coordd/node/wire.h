@@ -120,7 +120,7 @@ struct wire_join {
 struct wire_founded {
     uint64_t cluster;
     struct slice config;    /* The current configuration (raft_config_encode). */
-    struct slice bootstrap; /* Version 0.10 sends it, and it is ignored. An unknown field fails to decode. */
+    struct slice bootstrap; /* The configuration before entry 1; empty if the log begins later. */
 };
 
 struct wire_chunk {
