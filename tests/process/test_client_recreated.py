@@ -1,6 +1,4 @@
-"""No command takes a recreated cluster for the old one, even if their tokens and revisions are equal.
-
-Both clusters are sandboxes, which repeat their numbers as the clusters of earlier releases did."""
+"""No command takes a recreated cluster for the old one, even if their tokens and revisions are equal."""
 
 import json
 import subprocess
@@ -18,17 +16,24 @@ from tests.support.wrappers import UNTIL_GO, enqueue, get
 
 Start = Callable[..., subprocess.Popen[str]]
 COMMAND = "--", "sh", "-c", UNTIL_GO
+# Two sandboxes issue the same numbers, as two clusters of an earlier release do.
+with_equal_numbers = pytest.mark.parametrize("kind", [Sandbox])
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[Node]:
-    with Sandbox(tmp_path) as running:
+def kind() -> type[Node]:
+    return Node
+
+
+@pytest.fixture
+def node(tmp_path: Path, kind: type[Node]) -> Iterator[Node]:
+    with kind(tmp_path) as running:
         yield running
 
 
 @pytest.fixture
-def new(tmp_path: Path) -> Iterator[Node]:
-    with Sandbox(tmp_path / "new") as running:
+def new(tmp_path: Path, kind: type[Node]) -> Iterator[Node]:
+    with kind(tmp_path / "new") as running:
         yield running
 
 
@@ -46,6 +51,7 @@ def replace(relay: Relay, new: Node) -> None:
     relay.disconnect()
 
 
+@with_equal_numbers
 def test_a_holder_loses_its_lock_and_a_waiter_continues(client: Start, relay: Relay, new: Node, tmp_path: Path) -> None:
     old = client("lock", "job", "--endpoints", relay.url, *COMMAND)
     current = client("lock", "job", "--ttl=5m", "--endpoints", f"127.0.0.1:{new.port}", *COMMAND)
@@ -101,6 +107,7 @@ def test_a_member_and_a_worker_continue(node: Node, client: Start, relay: Relay,
     assert get(new, task)["result"] == "new" and get(new, "/v1/groups/web/members/a")["state"] == "left"
 
 
+@with_equal_numbers
 def test_watches_start_again(node: Node, client: Start, relay: Relay, new: Node, tmp_path: Path) -> None:
     new.request("PUT", "/v1/kv/a", "new\n")
     revision = node.request("PUT", "/v1/kv/a", "old\n")[2]["revision"]
@@ -115,6 +122,7 @@ def test_watches_start_again(node: Node, client: Start, relay: Relay, new: Node,
     until(lambda: lines(tmp_path / "seen") == ["old", "new"], "the second run")
 
 
+@with_equal_numbers
 def test_dns_replaces_its_copy(node: Node, relay: Relay, new: Node, tmp_path: Path) -> None:
     for each, address in (node, "10.0.0.1"), (new, "10.0.0.2"):
         each.request("PUT", f"/v1/groups/web/members/{address}?ttl=1h&address={address}")
