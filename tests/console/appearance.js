@@ -14,8 +14,9 @@ async function checkText(page) {
 
 /** The end of a token, revision or ID is the part that differs from the next one. */
 async function checkNumbersAreWhole(page) {
-  const cut = await page.locator("td").evaluateAll((cells) =>
-    cells.filter((cell) => /^(\d{13,}|L[0-9a-f]{15,})$/.test(cell.textContent) && cell.scrollWidth > cell.clientWidth).map((cell) => cell.dataset.label));
+  const cut = await page.locator("td").evaluateAll((cells) => cells
+    .filter((cell) => /^(\d{13,}|L[0-9a-f]{15,})$/.test(cell.textContent) && cell.scrollWidth > cell.clientWidth)
+    .map((cell) => cell.dataset.label));
   assert.deepEqual(cut, [], page.url());
 }
 

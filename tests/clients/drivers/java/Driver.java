@@ -107,6 +107,10 @@ final class Driver {
         return command.get(name).as(int.class);
     }
 
+    private long revision(String name) {
+        return command.get(name).as(long.class);
+    }
+
     private boolean flag(String name) {
         return command.get(name).as(boolean.class);
     }
@@ -283,7 +287,7 @@ final class Driver {
         List<Option> options = new ArrayList<>();
         options.add(has("fence") ? Option.fence(other("fence").grant) : null);
         options.add(flag("reverse") ? Option.descending() : null);
-        options.add(has("if_match") ? Option.ifMatch(number("if_match")) : null);
+        options.add(has("if_match") ? Option.ifMatch(revision("if_match")) : null);
         options.add(has("idempotency_key") ? Option.idempotencyKey(text("idempotency_key")) : null);
         options.add(has("group") ? Option.argument("group", text("group")) : null);
         options.add(has("every") ? Option.every(duration("every")) : null);
@@ -364,7 +368,7 @@ final class Driver {
 
     private WatchOptions watchOptions() {
         WatchOptions options = has("path") ? WatchOptions.path(text("path")) : WatchOptions.prefix(text("prefix"));
-        options = has("since") ? options.since(number("since")) : options;
+        options = has("since") ? options.since(revision("since")) : options;
         options = has("since_time") ? options.since(command.get("since_time").as(Instant.class)) : options;
         return flag("initial") ? options.initial() : options;
     }
