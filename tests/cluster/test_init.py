@@ -199,7 +199,8 @@ def test_it_gives_up_when_no_node_responds():
     assert done.returncode == 124 and "is the node running there?" in done.stderr
 
 
-@pytest.mark.parametrize("moment", [CREATING, "changing the cluster membership", pytest.param("receiving a snapshot", marks=pytest.mark.campaign),
+@pytest.mark.parametrize("moment", [CREATING, "changing the cluster membership",
+                                    pytest.param("receiving a snapshot", marks=pytest.mark.campaign),
                                     pytest.param("promoting it to voter", marks=pytest.mark.campaign)])
 def test_all_nodes_are_killed_while_the_cluster_forms(tmp_path, moment):
     with contextlib.closing(Cluster(tmp_path, 3, *PACE).launch()) as cluster:

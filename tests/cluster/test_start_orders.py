@@ -16,7 +16,8 @@ from tests.support.waiting import all_vote, endpoints, init_command, waits
 IN_THE_FULL_TIER = {("all disks lost", "123"), ("grown node lost", "123"), ("fourth recovered with join", "41235"),
                     ("copy with the list", "c213"), ("old copy", "c213"), ("forgotten node", "2341")}
 CASES = [pytest.param(title, order, id=f"{title.replace(' ', '_')}-{order}",
-                      marks=[pytest.mark.campaign] * ((title, order) not in IN_THE_FULL_TIER) + [needs_released] * ("old copy" in title))
+                      marks=[pytest.mark.campaign] * ((title, order) not in IN_THE_FULL_TIER)
+                      + [needs_released] * ("old copy" in title))
          for title, history in HISTORIES.items() for order in history.orders]
 
 
@@ -27,7 +28,7 @@ def copy_tree(source, target):
 
 @pytest.fixture(scope="module")
 def prepared(tmp_path_factory):
-    """Returns a function that puts the nodes of a history into their first state. The orders of a history share its preparation."""
+    """Returns a function that puts the nodes of a history into their first state. Its orders share the preparation."""
     directory, scenes = tmp_path_factory.mktemp("histories"), {}
 
     def reset(title):
