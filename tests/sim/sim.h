@@ -351,6 +351,7 @@ struct sim_node {
     char name[16], address[ADDRESS_SIZE], data_dir[16];
     char initial_cluster[400], join[ADDRESS_SIZE]; /* of its command line */
     unsigned moves;                                /* how often it has had another address */
+    unsigned identities; /* How often peers_identify has closed all of its connections. */
     /* mailbox */
     CHAIN(, taken_call) unanswered; /* the calls that the node has not responded to (judges/judge_calls.h) */
     struct call_chain calls;
@@ -358,7 +359,6 @@ struct sim_node {
     /* peers */
     struct peers_identity identity;
     uint64_t process;
-    unsigned identities; /* How often peers_identify has closed all of its connections. */
     struct {
         uint64_t node; /* 0: whoever is there */
         char address[ADDRESS_SIZE];
