@@ -187,9 +187,10 @@ def test_three_nodes_with_full_disks(tmp_path, sizes):
 def test_one_full_follower(tmp_path):
     with three_nodes(tmp_path, ["400m", "400m", "64m"]) as nodes, nodes[0].client() as client:
         request, numbers = small_keys(), iter(range(10**6))
+        oldest = nodes[0].request("GET", "/v1/cluster/history")[2]["oldest_revision"]
         until(lambda: request(client, next(numbers))[0] == 200 and "disk is full" in nodes[2].log_text(), "n3 is full")
         delete_concurrently(nodes[:2])
-        assert nodes[0].request("GET", "/v1/cluster/history")[2]["oldest_revision"] == 0
+        assert nodes[0].request("GET", "/v1/cluster/history")[2]["oldest_revision"] == oldest
         subprocess.run(["mount", "-o", "remount,size=400m", tmp_path / "disk-n3"], check=True)
         check_recovers(*nodes)
 
