@@ -70,7 +70,8 @@ def output(process):
 
 
 def states(node):
-    return [node.request("GET", f"/v1/queues/default/tasks/{id}")[2]["state"] for id in (1, 2)]
+    tasks = node.request("GET", "/v1/queues/default/tasks")[2]["tasks"]
+    return [task["state"] for task in sorted(tasks, key=lambda task: int(task["id"]))]
 
 
 @pytest.mark.timing
