@@ -65,8 +65,8 @@ void init_request_created(struct node *node)
 /* Only the creator waits for the nodes in its settings. Those of an older cluster may name members that have been removed. */
 static const char *awaited_node(const struct node *node)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft),
-                             *named = &node->cluster.addresses.named;
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    const struct raft_config *named = &node->cluster.addresses.named;
     for (size_t i = 0; i < config->member_count; i++)
         if (config->members[i].membership == RAFT_LEARNER) return config->members[i].name;
     for (size_t i = 0; node->cluster.init_request.has_created && i < named->member_count; i++)
