@@ -96,12 +96,13 @@ static void update_wrong(const struct node *node, uint64_t id, int64_t ahead_ms,
     uint64_t error_ms = distance(ahead_ms, 0);
     if (*wrong ? error_ms >= WRONG_MS / 2 : error_ms < WRONG_MS) return;
     *wrong = !*wrong;
+    /* A node that is catching up is not in its configuration yet. */
+    const char *name = id == node->identity.node ? node->identity.name : node_member_name(node, id);
     if (*wrong)
         LOG(WARN, "the clock of a node is wrong: it differs from the clocks of the other members",
-            {"node", node_member_name(node, id)},
-            {ahead_ms < 0 ? "behind_ms" : "ahead_ms", log_number(error_ms)});
+            {"node", name}, {ahead_ms < 0 ? "behind_ms" : "ahead_ms", log_number(error_ms)});
     else
-        LOG(INFO, "the clock of a node is right again", {"node", node_member_name(node, id)});
+        LOG(INFO, "the clock of a node is right again", {"node", name});
 }
 
 static bool is_voter(const struct raft_config *config, uint64_t id)
