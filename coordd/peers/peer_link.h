@@ -38,6 +38,7 @@ struct peer_link {
     bool overdue;         /* a deadline has passed; the link ends unless the next loop pass brings data */
     bool lingered;        /* the link was kept for one more loop pass to send its refusal */
     bool left;            /* the other side closed the connection without a refusal */
+    bool is_outdated;     /* It was ended, because this node's greeting has changed. */
     bool refused;         /* connect() failed with ECONNREFUSED */
     bool predates_reload; /* opened before the secrets or certificates were last reloaded */
     bool is_writing;      /* `writing` has not been sent completely */
