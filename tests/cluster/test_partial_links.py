@@ -32,7 +32,8 @@ def test_members_report_their_links(tmp_path):
         until(lambda: link().get("connected") is False and link()["rtt_ms"] is None, "the link is missing")
         await_metric("connected", 0)
         verdict = cluster[left].request("GET", f"/v1/cluster/can-stop?node={leader}")[2]
-        assert not verdict["can_stop"] and verdict["reason"].endswith(" cannot reach ".join(sorted([left, right])))
+        assert not verdict["can_stop"]
+        assert verdict["reason"].endswith((f"{left} cannot reach {right}", f"{right} cannot reach {left}"))
         cluster.proxy.heal()
         until(lambda: link().get("reconnections", 0) > before["reconnections"], "the link is back")
         assert link()["sent_packets"] >= before["sent_packets"]
