@@ -34,14 +34,13 @@ struct progress {
     bool is_printed;
 };
 
-static void show_progress(const struct cli_args *args, struct progress *progress,
+static void show_progress(const struct cli_args *args, struct progress *progress, const char *node,
                           const struct response *response)
 {
     const char *detail = response_string(response, "detail"), *reason = *detail ? detail : response->reason;
-    /* The reason for a failed connection includes its duration. */
-    if (!response->status)
-        reason = response->was_sent ? "waiting for the node to respond"
-                                    : "waiting for a node at --endpoints to start";
+    char silent[sizeof progress->reason];
+    snprintf(silent, sizeof silent, "waiting for a node at %s to respond", node);
+    if (!response->status) reason = silent; /* Its own reason includes a duration, which changes. */
     if (strcmp(reason, progress->reason) != 0) {
         *progress = (struct progress){.since_ms = boot_ms()};
         snprintf(progress->reason, sizeof progress->reason, "%s", reason);
@@ -99,7 +98,7 @@ static struct client *repeat(struct cli_args *args, const struct endpoints *endp
         if (!is_joiner && boot_ms() >= until_ms) break;
         has_node |= response->was_sent && !is_joiner;
         if (shows_a_cluster(response)) request.target = "/v1/cluster/init?only_wait=true";
-        if (has_node || !at) show_progress(args, &progress, response);
+        if (has_node || !at) show_progress(args, &progress, client_node(client), response);
         client_pause(client, boot_ms() + PAUSE_MS);
         if (has_node) continue;
         client_close(client);
