@@ -68,7 +68,7 @@ if(COORDD_STATIC)
   endforeach()
 endif()
 pkg_check_modules(XCRYPT REQUIRED IMPORTED_TARGET libxcrypt) # always shared, because its licence is the LGPL
-pkg_check_modules(CURL REQUIRED libcurl) # its headers: coordd/client/http/curl.h
+pkg_check_modules(CURL REQUIRED libcurl) # its headers: coordd/cli/http/curl.h
 pkg_check_modules(SASL REQUIRED libsasl2) # its headers: api/zookeeper/cyrus.c
 find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)

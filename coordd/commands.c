@@ -1,7 +1,7 @@
 #include "coordd/commands.h"
 
-#include "coordd/client/cli_args.h"
-#include "coordd/client/commands/guess.h"
+#include "coordd/cli/cli_args.h"
+#include "coordd/cli/commands/guess.h"
 #include "storage/pages/lmdb_version.h"
 
 #include <signal.h>

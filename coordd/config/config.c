@@ -210,7 +210,7 @@ static const char *without_quotes(struct reading *reading, const char *value)
     return (const char *)arena_printf(&reading->config->texts, "%.*s", (int)size - 2, value + 1).data;
 }
 
-/* What the commands that are clients read (coordd/client/cli_args.c), the libraries and the Compose file.
+/* What the commands that are clients read (coordd/cli/cli_args.c), the libraries and the Compose file.
  * Clients reject COORDD_TOKEN, but a node that shares their environment must still start. */
 static bool is_of_clients(const char *variable, size_t size)
 {

@@ -1,7 +1,7 @@
 /* What `restore` and `recover` report about the new cluster. */
 #include "coord/access/access.h"
 #include "coord/wall_time.h"
-#include "coordd/client/address.h"
+#include "coordd/cli/address.h"
 #include "coordd/offline/offline.h"
 #include "coordd/process/clock.h"
 

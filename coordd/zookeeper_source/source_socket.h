@@ -2,7 +2,7 @@
 #ifndef COORDD_ZOOKEEPER_SOURCE_SOURCE_SOCKET_H
 #define COORDD_ZOOKEEPER_SOURCE_SOURCE_SOCKET_H
 
-#include "coordd/client/address.h"
+#include "coordd/cli/address.h"
 #include "coordd/credentials/certificates.h"
 
 enum { SOURCE_TIMEOUT_S = 40 };

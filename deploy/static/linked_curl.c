@@ -1,5 +1,5 @@
-/* Provides the libcurl that is linked into the static program. See coordd/client/http/curl.h. */
-#include "coordd/client/http/curl.h"
+/* Provides the libcurl that is linked into the static program. See coordd/cli/http/curl.h. */
+#include "coordd/cli/http/curl.h"
 
 /* The initializer has no field names, so that the compiler reports a function that is missing here. */
 static const struct curl linked = {

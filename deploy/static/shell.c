@@ -1,5 +1,5 @@
 /* Rejects --check in an image that has no shell. Every run of that check would fail with only an exit code. */
-#include "coordd/client/supervision/health_check.h"
+#include "coordd/cli/supervision/health_check.h"
 
 #include <errno.h>
 #include <string.h>

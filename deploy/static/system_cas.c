@@ -1,5 +1,5 @@
 /* Finds the system's CA certificates, which each distribution keeps in a different place. */
-#include "coordd/client/http/curl.h"
+#include "coordd/cli/http/curl.h"
 
 #include <openssl/x509.h>
 #include <stdlib.h>

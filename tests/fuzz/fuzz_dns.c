@@ -1,6 +1,6 @@
 /* Any bytes as a DNS query, and as the name and address of a member. Every response must be well-formed. */
 #include "base/check.h"
-#include "coordd/client/dns/responder.h"
+#include "coordd/cli/dns/responder.h"
 
 #include <stdio.h>
 

@@ -51,9 +51,9 @@ PERMISSIONS = {
     "storage/": (("base/", "coord/", "raft/", "storage/"), lambda header, _: not NETWORK.match(header)),
     **{f"api/{folder}/": api_permissions(folder) for folder in API_FOLDERS},
     "api/": api_permissions("server"),  # Any other folder is a front end that needs only the server.
-    "coordd/client/settings/declarations.c": (("base/", "coord/", "api/call/body.h", "coordd/"),
+    "coordd/cli/settings/declarations.c": (("base/", "coord/", "api/call/body.h", "coordd/"),
                                               lambda header, _: header in C_LIBRARY),
-    "coordd/client/": (("base/", "coord/", "storage/", "coordd/"),
+    "coordd/cli/": (("base/", "coord/", "storage/", "coordd/"),
                        lambda header, _: not DATABASE.match(header) and not header.startswith("h2o")),
     "coordd/": (("base/", "coord/", "raft/", "storage/", "api/", "coordd/"),
                 lambda header, file: not DATABASE.match(header) and not header.startswith("jansson")

@@ -1,7 +1,7 @@
 // links: daemon
 /* A backup can have correct checksums and an invalid record. */
 #include "coord/store/key.h"
-#include "coordd/client/commands/backup_validate.h"
+#include "coordd/cli/commands/backup_validate.h"
 #include "coordd/commands.h"
 #include "tests/unit/storage/snapshot_test.h"
 

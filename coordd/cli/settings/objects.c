@@ -1,0 +1,140 @@
+#include "coordd/cli/settings/objects.h"
+
+#include "base/json_read.h"
+#include "coord/access/etcd_users.h"
+#include "coordd/cli/settings/values.h"
+
+#include <jansson.h>
+
+const struct section_names section_names[SECTIONS] = {{"quotas", "quota"},
+                                                      {"queues", "queue"},
+                                                      {"schedules", "schedule"},
+                                                      {"groups", "group"},
+                                                      {"policies", "policy"}};
+
+const struct operation *section_operation(enum section section, const char *verb)
+{
+    char name[32];
+    snprintf(name, sizeof name, "%s.%s", section_names[section].singular, verb);
+    return operation_by_name(slice_text(name));
+}
+
+bool objects_fetch(struct objects *objects, struct buffer *target)
+{
+    struct response *response = &objects->response;
+    bool found = client_send(objects->client, &(struct request){.target = target_text(target)}, response);
+    buffer_free(target);
+    if (!found || json_is_object(response->json)) return found;
+    snprintf(response->reason, sizeof response->reason, "the response is not a JSON object");
+    return false;
+}
+
+bool objects_get(struct objects *objects, enum section section, struct slice name, struct slice *view)
+{
+    struct buffer target = {0};
+    bool overrides = section == SECTION_QUEUES;
+    buffer_printf(&target, "%s/", section_operation(section, "list")->path);
+    target_add_bytes(&target, name);
+    if (overrides) buffer_add_text(&target, "?overrides=true");
+    *view = (struct slice){0};
+    if (objects_fetch(objects, &target)) {
+        *view = arena_copy(objects->arena, json_trim(buffer_slice(&objects->response.body)));
+        return true;
+    }
+    return objects->response.status == 404 && response_is_rejection(&objects->response);
+}
+
+static void add_names(struct objects *objects, enum section section, struct buffer *names)
+{
+    const json_t *items = json_object_get(objects->response.json, section_names[section].plural);
+    const char *key = section_operation(section, "put")->args->fields[0].name;
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i), *text = json_object_get(item, key);
+        struct slice name =
+            arena_copy(objects->arena, slice_of(json_string_value(text), json_string_length(text)));
+        bool is_etcd_role = section == SECTION_POLICIES && slice_starts_with(name, SLICE(ETCD_NAME_PREFIX)) &&
+                            !json_array_size(json_object_get(item, "rules"));
+        if (!is_etcd_role) buffer_add(names, &name, sizeof name);
+    }
+}
+
+bool objects_list(struct objects *objects, enum section section, const char *prefix, struct list *names)
+{
+    struct buffer found = {0};
+    const char *cursor = "";
+    bool listed;
+    do {
+        struct buffer target = {0};
+        buffer_printf(&target, "%s?limit=200", section_operation(section, "list")->path);
+        if (*prefix) target_add(&target, "&prefix=%s", prefix);
+        if (*cursor) target_add(&target, "&cursor=%s", cursor);
+        listed = objects_fetch(objects, &target);
+        if (listed) add_names(objects, section, &found);
+        cursor = response_string(&objects->response, "cursor");
+    } while (listed && *cursor);
+    *names = (struct list){arena_alloc(objects->arena, found.size), found.size / sizeof(struct slice)};
+    if (found.size) memcpy(names->items, found.data, found.size);
+    buffer_free(&found);
+    return listed;
+}
+
+struct slice objects_body(struct arena *arena, enum section section, struct slice view)
+{
+    const struct record *record = section_operation(section, "put")->args;
+    struct buffer out = {0};
+    for (size_t i = 0; i < record->field_count; i++) {
+        const struct field *field = &record->fields[i];
+        if (!value_is_setting(field)) continue;
+        struct slice value = value_in_view(arena, field, view);
+        if (slice_equal(value, value_default(arena, field)) && !(field->flags & FIELD_REQUIRED) &&
+            !value_is_override(arena, field, view))
+            continue;
+        buffer_printf(&out, "%s\n      \"%s\": ", out.size ? "," : "{", field->name);
+        value_write(field, value, &out);
+    }
+    buffer_add_text(&out, out.size ? "\n    }" : "{}");
+    struct slice body = arena_copy(arena, buffer_slice(&out));
+    buffer_free(&out);
+    return body;
+}
+
+static void export_object(struct objects *objects, enum section section, struct slice name, struct slice view,
+                          struct buffer *out)
+{
+    static const char *const states[] = {"paused", "draining"};
+    struct slice body = objects_body(objects->arena, section, view);
+    json_escape_controls(
+        json_member(view, section_operation(section, "put")->args->fields[0].name, objects->arena), out);
+    buffer_printf(out, ": %.*s", SLICE_ARGS(body));
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++)
+        if (json_member(body, states[i], objects->arena).size)
+            cli_message(objects->args,
+                        "the %s %.*s is %s; remove that line unless every apply should restore this state",
+                        section_names[section].singular, SLICE_ARGS(name), states[i]);
+}
+
+bool objects_export(struct objects *objects, const char *prefix, struct buffer *out)
+{
+    size_t sections = 0, denied = 0;
+    for (enum section section = 0; section < SECTIONS; section++) {
+        struct list names;
+        if (!objects_list(objects, section, prefix, &names)) {
+            if (objects->response.status != 403 || ++denied == SECTIONS) return false;
+            cli_message(objects->args, "the export omits the %s, which you may not read",
+                        section_names[section].plural);
+            continue;
+        }
+        size_t count = 0;
+        buffer_printf(out, "%s\n  \"%s\": {", sections++ ? "," : "{", section_names[section].plural);
+        for (size_t i = 0; i < names.count; i++) {
+            struct slice name = ((const struct slice *)names.items)[i], view;
+            if (!objects_get(objects, section, name, &view)) return false;
+            if (!view.size) continue;
+            buffer_add_text(out, count++ ? ",\n    " : "\n    ");
+            export_object(objects, section, name, view, out);
+        }
+        buffer_add_text(out, count ? "\n  }" : "}");
+    }
+    buffer_add_text(out, "\n}\n");
+    return true;
+}

@@ -1,0 +1,536 @@
+#include "coordd/cli/supervision/supervisor.h"
+
+#include "coordd/cli/signals.h"
+#include "coordd/cli/supervision/tree.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    READS_MAX = 256,        /* reads of the command's output in a row, so that it cannot delay a renewal */
+    KILL_POLL_MS = 20,      /* SIGKILL is repeated at this interval, to catch newly started processes */
+    GRACE_MS = 10000,       /* time from SIGTERM to SIGKILL, if the lease lasts that long */
+    SECOND_CHECK_MS = 1000, /* the pause after the first health check that a member passes */
+    FAILED_CHECKS_MAX = 2,  /* a holder gives up after this many failed health checks in a row */
+    FAILED_FIRST_CHECKS_MAX =
+        3,                    /* the same if none has passed yet, so that the command has one TTL to start */
+    DUPLICATE_SIGNAL_MS = 500 /* a signal that arrives twice within this time counts as one */
+};
+
+/* --- in both processes --- */
+
+uint64_t run_timeout_stop_ms(const struct run *run)
+{
+    if (!run->timeout_ms) return UINT64_MAX;
+    return run->started_ms + run->timeout_ms - lesser(run->timeout_ms / 4, GRACE_MS * 3 / 2);
+}
+
+void shared_set_deadlines(struct shared *shared, const struct run *run)
+{
+    uint64_t stop_ms = run_timeout_stop_ms(run), kill_ms = UINT64_MAX;
+    if (run->timeout_ms)
+        kill_ms = run->started_ms + run->timeout_ms - lesser(run->timeout_ms / 10, GRACE_MS / 2);
+    if (!run->outlives_lease) {
+        stop_ms = lesser(stop_ms, client_lease_stop_ms(&run->lease));
+        kill_ms = lesser(kill_ms, client_lease_kill_ms(&run->lease));
+    }
+    if (atomic_load(&shared->stop_end_ms)) kill_ms = lesser(kill_ms, atomic_load(&shared->stop_end_ms));
+    atomic_store(&shared->sent_ms, run->lease.sent_ms);
+    atomic_store(&shared->kill_ms, kill_ms);
+    atomic_store(&shared->stop_ms, stop_ms);
+}
+
+/* Sends SIGCHLD to this process at the boot_ms time `ms`. A poll timeout does not advance while the
+ * machine is suspended, but this timer fires immediately on resume if the time has passed. */
+static void wake_at(uint64_t ms)
+{
+    static timer_t timer;
+    static pid_t owner; /* the process that created the timer, since fork does not inherit timers */
+    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCHLD};
+    struct itimerspec at = {
+        .it_value = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000}};
+    if (owner != getpid() && timer_create(CLOCK_BOOTTIME, &event, &timer)) return;
+    owner = getpid();
+    timer_settime(timer, TIMER_ABSTIME, &at, NULL);
+}
+
+/* Returns true if any process received the signal. */
+static bool signal_all(struct shared *shared, pid_t supervisor, int number)
+{
+    if (tree_signal(supervisor, number)) return true;
+    pid_t command = atomic_load(&shared->command); /* without /proc, no other process is known */
+    return command > 0 && kill(command, number) == 0;
+}
+
+int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
+{
+    uint64_t now = boot_ms(), stop_ms = atomic_load(&shared->stop_ms),
+             kill_ms = atomic_load(&shared->kill_ms);
+    if (now >= kill_ms) {
+        if (!atomic_exchange(&shared->stopping, true) && now >= stop_ms) shared->result.lost = true;
+        if (kill_ms == atomic_load(&shared->stop_end_ms)) shared->result.grace_expired = true;
+        if (signal_all(shared, supervisor, SIGKILL)) shared->result.killed = true;
+        return KILL_POLL_MS;
+    }
+    if (now >= stop_ms && !atomic_exchange(&shared->stopping, true)) {
+        shared->result.lost = true;
+        signal_all(shared, supervisor, SIGTERM);
+    }
+    uint64_t next = now >= stop_ms ? kill_ms : lesser(stop_ms, kill_ms);
+    if (next != UINT64_MAX) wake_at(next);
+    return next - now < 1000 ? (int)(next - now) : 1000;
+}
+
+static void capture(struct run *run, const char *data, size_t size)
+{
+    struct buffer *tail = run->output_tail;
+    size_t capacity = run->output_max + 1 - run->output->size;
+    buffer_add(run->output, data, size < capacity ? size : capacity);
+    buffer_add(tail, data, size);
+    if (tail->size <= RUN_TAIL_MAX) return;
+    memmove(tail->data, tail->data + tail->size - RUN_TAIL_MAX, RUN_TAIL_MAX);
+    tail->size = RUN_TAIL_MAX;
+}
+
+bool shared_take_answer(struct shared *shared, struct run *run)
+{
+    enum pipe_answer answer = shared->result.answer = atomic_load(&shared->answer);
+    bool succeeded = answer == PIPE_DONE || run->pipe_use == PIPE_FOR_HOLDER;
+    shared->result.malformed = atomic_load(&shared->malformed);
+    shared->result.status = W_EXITCODE(succeeded ? 0 : 1, 0);
+    if (answer != PIPE_WORKING && run->output) capture(run, shared->text, shared->text_size);
+    return answer != PIPE_WORKING;
+}
+
+bool shared_finish(struct shared *shared, struct run *run, struct client *client)
+{
+    bool abandoned = run->args->pipe && !shared->result.error && shared->result.answer == PIPE_WORKING;
+    /* Unlike the exit of a stopped command, `done` shows that the work is complete. The cluster checks the token. */
+    if (shared->result.answer == PIPE_DONE) shared->result.lost = false;
+    return !abandoned && run->finish(run, client, &shared->result);
+}
+
+/* --- in the supervisor --- */
+
+struct supervisor {
+    struct run *run;
+    struct shared *shared;
+    struct client *client;
+    bool left_cluster;
+    pid_t parent, command;
+    int fds[2]; /* the signalfd, and the pipe from the command's standard output */
+    uint64_t started_ms, renew_ms;
+    uint64_t check_ms;     /* when the last health check began, or the command if there was none */
+    uint64_t grace_end_ms; /* when the SIGTERM that is being held back is delivered; 0: there is none */
+    uint64_t drain_end_ms; /* the same for run->drain_ms */
+    bool pausing, woken;   /* pause_until is running; something has happened that ends the pause */
+    /* When each signal last arrived from a sender other than the main process. */
+    uint64_t direct_signal_ms[_NSIG];
+    uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
+    bool voluntary;               /* the command is being stopped while its grant is still renewed */
+    bool exited, childless;       /* the command has exited; no descendant remains */
+};
+
+/* Runs in the forked child. A failure is reported in shared->result, which is in shared memory. */
+static _Noreturn void exec_command(struct supervisor *supervisor, pid_t parent, int output)
+{
+    char **command = supervisor->run->args->command;
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() != parent) _exit(EXIT_LOST);
+    if (supervisor->run->input >= 0) dup2(supervisor->run->input, STDIN_FILENO);
+    if (output >= 0) dup2(output, STDOUT_FILENO);
+    cli_export(supervisor->run->args); /* for coordd commands that the command itself runs */
+    signals_restore();
+    /* The process may have been stopped, or the machine suspended, since the grant was received. */
+    if (boot_ms() >= atomic_load(&supervisor->shared->stop_ms)) {
+        supervisor->shared->result.lost = true;
+        _exit(EXIT_LOST);
+    }
+    execvp(command[0], command);
+    supervisor->shared->result.error = errno;
+    _exit(EXIT_NOT_FOUND);
+}
+
+static void start_command(struct supervisor *supervisor)
+{
+    int ends[2] = {-1, -1};
+    pid_t self = getpid();
+    if (!supervisor->run->args->has_command) return;
+    if (supervisor->run->output && pipe2(ends, O_CLOEXEC)) abort();
+    supervisor->command = fork();
+    if (supervisor->command == 0) exec_command(supervisor, self, ends[1]);
+    if (supervisor->command > 0) atomic_store(&supervisor->shared->command, supervisor->command);
+    if (supervisor->command < 0) {
+        supervisor->shared->result.error = errno;
+        supervisor->exited = supervisor->childless = true;
+    }
+    if (ends[1] >= 0) close(ends[1]);
+    if (ends[0] >= 0) fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    supervisor->fds[1] = ends[0];
+}
+
+/* Captures the command's output. Output above the limit is read and discarded, so that the command never
+ * blocks on a full pipe. */
+static void read_output(struct supervisor *supervisor)
+{
+    char chunk[4096];
+    for (int reads = 0; supervisor->fds[1] >= 0 && reads < READS_MAX; reads++) {
+        ssize_t got = read(supervisor->fds[1], chunk, sizeof chunk);
+        if (got < 0 && errno != EINTR) return;
+        if (got > 0) capture(supervisor->run, chunk, (size_t)got);
+        if (got) continue;
+        close(supervisor->fds[1]);
+        supervisor->fds[1] = -1;
+    }
+}
+
+static void kill_by(struct shared *shared, uint64_t kill_ms)
+{
+    if (kill_ms < atomic_load(&shared->kill_ms)) atomic_store(&shared->kill_ms, kill_ms);
+}
+
+/* A second cause for a voluntary stop does not extend the first. */
+static void begin_grace(struct supervisor *supervisor)
+{
+    uint64_t grace_ms = supervisor->run->stop_grace_ms, now = boot_ms();
+    uint64_t end_ms = now + lesser(grace_ms ? grace_ms : GRACE_MS, UINT64_MAX - now);
+    if (atomic_load(&supervisor->shared->stop_end_ms)) return;
+    atomic_store(&supervisor->shared->stop_end_ms, end_ms);
+    kill_by(supervisor->shared, end_ms);
+}
+
+/* SIGHUP does not count as a shutdown, because many servers reload their configuration on it. */
+static void note_termination(struct supervisor *supervisor, int number)
+{
+    supervisor->shared->result.signal = number;
+    if (number == SIGHUP || number == SIGALRM || supervisor->run->shutting_down) return;
+    supervisor->run->shutting_down = supervisor->woken = true;
+    if (supervisor->run->outlives_lease) supervisor->renew_ms = 0;
+    if (supervisor->run->stop_grace_ms) begin_grace(supervisor);
+}
+
+/* A run without a command ends as if a command had handled the signal and exited with status 0. */
+static void signal_command(struct supervisor *supervisor, int number)
+{
+    if (supervisor->run->args->pipe)
+        supervisor->shared->interrupted |= signals_is_termination(number);
+    else if (!supervisor->command)
+        supervisor->exited |= signals_is_termination(number);
+    else if (!supervisor->exited)
+        kill(supervisor->command, number);
+}
+
+/* Delivers to the command a signal that the main process forwards. If the supervisor has just received
+ * the same signal directly, it went to the whole process group, so the command already has it. */
+static void handle_signal(struct supervisor *supervisor, int number, bool forwarded)
+{
+    struct run_result *result = &supervisor->shared->result;
+    if (!forwarded) supervisor->direct_signal_ms[number] = boot_ms();
+    bool duplicate =
+        supervisor->command && boot_ms() < supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS;
+    bool deliver = !supervisor->exited && !duplicate;
+    if (number == SIGTERM && deliver && supervisor->run->drain_ms && !supervisor->run->shutting_down)
+        supervisor->drain_end_ms = boot_ms() + supervisor->run->drain_ms;
+    if (number == SIGTERM && supervisor->drain_end_ms) deliver = false;
+    if (signals_is_termination(number)) note_termination(supervisor, number);
+    if (number == SIGTERM && supervisor->run->grace_ms && !supervisor->grace_end_ms) {
+        supervisor->grace_end_ms = boot_ms() + supervisor->run->grace_ms;
+        result->in_grace = deliver;
+    }
+    if (number == SIGTERM && supervisor->grace_end_ms && forwarded) return;
+    if (signals_is_termination(number)) result->in_grace = false;
+    /* A program that has survived the signal to its process group keeps its grace period. */
+    if (number == SIGTERM && supervisor->grace_end_ms && supervisor->run->args->pipe) return;
+    if (deliver) signal_command(supervisor, number);
+}
+
+/* Returns true if SIGCHLD was among the signals. */
+static bool read_signals(struct supervisor *supervisor)
+{
+    struct signalfd_siginfo info;
+    bool child_changed = false;
+    while (read(supervisor->fds[0], &info, sizeof info) == sizeof info)
+        if (info.ssi_signo == SIGCHLD)
+            child_changed = true;
+        else
+            handle_signal(supervisor, (int)info.ssi_signo, (pid_t)info.ssi_pid == supervisor->parent);
+    return child_changed;
+}
+
+static void reap(struct supervisor *supervisor)
+{
+    int status;
+    pid_t id;
+    while ((id = waitpid(-1, &status, WNOHANG)) > 0)
+        if (id == supervisor->command) {
+            supervisor->exited = true;
+            atomic_store(&supervisor->shared->command, 0);
+            supervisor->shared->result.status = status;
+        } else if (id == supervisor->run->check.process) {
+            health_check_exited(&supervisor->run->check, status);
+        }
+    supervisor->childless = id < 0 && errno == ECHILD;
+}
+
+/* Ends the renewals, and makes SIGTERM due immediately and SIGKILL after GRACE_MS at the latest. */
+static void stop_soon(struct supervisor *supervisor)
+{
+    supervisor->voluntary = false;
+    atomic_store(&supervisor->shared->stop_ms, 0);
+    kill_by(supervisor->shared, boot_ms() + GRACE_MS);
+}
+
+/* Makes SIGTERM due immediately. Each renewal postpones SIGKILL, up to the end of the grace period. */
+static void stop_voluntarily(struct supervisor *supervisor)
+{
+    supervisor->voluntary = true;
+    atomic_store(&supervisor->shared->stop_ms, 0);
+    begin_grace(supervisor);
+}
+
+/* Stops the remaining processes after the command was interrupted or the main process died. This does not
+ * count as a lost grant. */
+static void stop_descendants(struct supervisor *supervisor)
+{
+    if (atomic_exchange(&supervisor->shared->stopping, true)) return;
+    if (supervisor->run->outlives_lease || supervisor->shared->result.rejected ||
+        getppid() != supervisor->parent)
+        stop_soon(supervisor);
+    else
+        stop_voluntarily(supervisor);
+    signal_all(supervisor->shared, getpid(), SIGTERM);
+}
+
+/* Returns true when the run has finished. If the command exited on its own, background processes that it
+ * started are allowed to continue. If it is being stopped, all its descendants must have exited too. */
+static bool is_finished(const struct supervisor *supervisor)
+{
+    return supervisor->exited && (supervisor->childless || !atomic_load(&supervisor->shared->stopping));
+}
+
+/* Delivers a delayed SIGTERM when it is due. Returns the time of the next call. */
+static uint64_t end_drain(struct supervisor *supervisor)
+{
+    if (boot_ms() < supervisor->drain_end_ms) return supervisor->drain_end_ms;
+    if (supervisor->drain_end_ms) signal_command(supervisor, SIGTERM);
+    supervisor->drain_end_ms = 0;
+    return UINT64_MAX;
+}
+
+/* Ends a run without a command if the grant is lost or the main process was killed. */
+static void end_without_command(struct supervisor *supervisor)
+{
+    struct run_result *result = &supervisor->shared->result;
+    result->lost |= result->rejected;
+    supervisor->exited |= result->main_killed || result->lost;
+}
+
+/* Ends a run with --pipe when the program has answered, or when it can no longer be waited for. */
+static void follow_program(struct supervisor *supervisor)
+{
+    struct shared *shared = supervisor->shared;
+    if (supervisor->exited) return;
+    if (shared_take_answer(shared, supervisor->run)) {
+        supervisor->exited = true;
+    } else if (shared->result.main_killed || boot_ms() >= atomic_load(&shared->kill_ms)) {
+        atomic_store(&shared->stopping, true);
+        supervisor->exited = shared->result.lost = true;
+    } else if (shared->result.malformed && !atomic_load(&shared->stopping)) {
+        stop_voluntarily(supervisor);
+    }
+}
+
+/* A renewal ends the grant of a cluster that the client has left, because the new cluster rejects it. */
+static void notice_new_cluster(struct supervisor *supervisor)
+{
+    bool left = client_has_left_cluster(supervisor->client);
+    if (left && !supervisor->left_cluster) {
+        supervisor->renew_ms = 0;
+        supervisor->woken = true;
+    }
+    supervisor->left_cluster = left;
+}
+
+static int poll_hook(void *context)
+{
+    struct supervisor *supervisor = context;
+    struct health_check *check = &supervisor->run->check;
+    bool was_checking = check->process;
+    read_output(supervisor);
+    /* Reap first: if a signal to the process group ended the command, that signal is pending here by now.
+     * Reap again after each SIGCHLD, because the command may have exited in between. */
+    do reap(supervisor);
+    while (read_signals(supervisor));
+    uint64_t wake_ms = lesser(end_drain(supervisor), health_check_enforce_timeout(check));
+    if (!supervisor->exited && getppid() != supervisor->parent) supervisor->shared->result.main_killed = true;
+    if (supervisor->run->args->pipe)
+        follow_program(supervisor);
+    else if (!supervisor->command)
+        end_without_command(supervisor);
+    if (supervisor->exited || supervisor->run->shutting_down || atomic_load(&supervisor->shared->stopping))
+        health_check_cancel(check);
+    notice_new_cluster(supervisor);
+    supervisor->woken |= was_checking && !check->process;
+    struct run_result *result = &supervisor->shared->result;
+    uint64_t now = boot_ms(), grace_end_ms = supervisor->grace_end_ms ? supervisor->grace_end_ms : UINT64_MAX;
+    bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->signal);
+    bool grace_expired = !supervisor->exited && now >= grace_end_ms;
+    if (grace_expired) result->in_grace = false;
+    bool has_work = !supervisor->childless || supervisor->run->args->pipe;
+    if (has_work && (ended_by_signal || grace_expired || getppid() != supervisor->parent))
+        stop_descendants(supervisor);
+    if (is_finished(supervisor) || (supervisor->pausing && supervisor->woken)) return -1;
+    int next_ms = shared_enforce_deadlines(supervisor->shared, getpid());
+    if (now < grace_end_ms) wake_ms = lesser(wake_ms, grace_end_ms);
+    return (int)lesser((uint64_t)next_ms, larger(wake_ms, now) - now);
+}
+
+/* Returns early when the run has finished, when a shutdown begins, or when the health check exits. */
+static void pause_until(struct supervisor *supervisor, uint64_t until_ms)
+{
+    supervisor->pausing = true;
+    supervisor->woken = false;
+    client_pause(supervisor->client, until_ms);
+    supervisor->pausing = false;
+}
+
+/* A member reports the result with its next heartbeat, so it waits for as long as that heartbeat is still in time.
+ * In a sandbox, checks keep their usual interval, and the frequent heartbeats do not wait for them. */
+static void check_health(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    uint64_t interval_ms = client_lease_interval_ms(&run->lease), limit_ms = interval_ms / 2;
+    if (run->shutting_down || atomic_load(&supervisor->shared->stopping)) return;
+    if (run->lease.in_sandbox && boot_ms() < supervisor->check_ms + interval_ms) return;
+    supervisor->check_ms = boot_ms();
+    health_check_start(&run->check, run->args, limit_ms);
+    if (!run->outlives_lease || !run->check.process || run->lease.in_sandbox) return;
+    pause_until(supervisor, boot_ms() + limit_ms);
+    poll_hook(supervisor); /* the check may just have timed out */
+}
+
+static bool is_unhealthy_holder(const struct supervisor *supervisor)
+{
+    const struct run *run = supervisor->run;
+    if (!run->check.has_passed && run->check.checked_ms < supervisor->started_ms + run->check.start_period_ms)
+        return false;
+    return !run->outlives_lease && !run->shutting_down && !atomic_load(&supervisor->shared->stopping) &&
+           run->check.failures >= (run->check.has_passed ? FAILED_CHECKS_MAX : FAILED_FIRST_CHECKS_MAX);
+}
+
+/* The grant remains valid while the command stops, and the `finish` callback then releases it. */
+static void give_up_grant(struct supervisor *supervisor)
+{
+    struct run_result *result = &supervisor->shared->result;
+    const struct health_check *check = &supervisor->run->check;
+    snprintf(result->failure, sizeof result->failure, "the health check failed %u times in a row: %s",
+             check->failures, check->failure);
+    result->rejected = true;
+    stop_voluntarily(supervisor);
+}
+
+/* The poll hook while the grant is released. It cancels the release CLIENT_RETRY_MS after the main process
+ * has exited. */
+static int cleanup_poll_hook(void *context)
+{
+    struct supervisor *supervisor = context;
+    if (getppid() == supervisor->parent) supervisor->cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
+    return boot_ms() < supervisor->cleanup_deadline_ms ? 1000 : -1;
+}
+
+static void apply_renewal(struct supervisor *supervisor, enum renewal_result renewal)
+{
+    struct run *run = supervisor->run;
+    struct shared *shared = supervisor->shared;
+    bool stopping = atomic_load(&shared->stopping),
+         renewed = renewal == RENEWAL_OK || renewal == RENEWAL_YIELD;
+    supervisor->renew_ms = renewed ? client_lease_due_ms(&run->lease) : boot_ms() + run->lease.ttl_ms / 20;
+    if (!supervisor->voluntary || renewal == RENEWAL_LOST) { /* otherwise the stop keeps its cause */
+        snprintf(shared->result.failure, sizeof shared->result.failure, "%s", run->lease.failure);
+        shared->result.rejected = renewal == RENEWAL_LOST || renewal == RENEWAL_YIELD;
+    }
+    if (renewed && (!stopping || (supervisor->voluntary && !shared->result.killed)))
+        shared_set_deadlines(shared, run);
+    /* A program cannot be killed, so by default it keeps its term for as long as it needs to yield. */
+    if (renewal == RENEWAL_YIELD && run->args->pipe && !run->stop_grace_ms && !run->check.enabled &&
+        !stopping)
+        atomic_store(&shared->stop_end_ms, UINT64_MAX);
+    if (renewal == RENEWAL_YIELD && !stopping) stop_voluntarily(supervisor);
+    if (renewal == RENEWAL_LOST) stop_soon(supervisor);
+}
+
+static void renew(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    bool had_passed = run->check.has_passed;
+    if (run->outlives_lease) check_health(supervisor);
+    if (is_finished(supervisor)) return;
+    bool was_shutting_down = run->shutting_down;
+    uint64_t now = boot_ms(), limit_ms = atomic_load(&supervisor->shared->stop_ms);
+    if (supervisor->voluntary) limit_ms = atomic_load(&supervisor->shared->kill_ms);
+    if (run->outlives_lease) limit_ms = now + run->lease.ttl_ms;
+    enum renewal_result renewal = run->renew(run, supervisor->client, limit_ms);
+    apply_renewal(supervisor, renewal);
+    /* A service that has just started needs a second result to become healthy, and to keep inherited shards. */
+    if (run->outlives_lease && run->check.has_passed && !had_passed)
+        supervisor->renew_ms = lesser(supervisor->renew_ms, boot_ms() + SECOND_CHECK_MS);
+    if (run->outlives_lease && run->shutting_down != was_shutting_down) supervisor->renew_ms = 0;
+    if (renewal == RENEWAL_OK && !run->outlives_lease) check_health(supervisor);
+}
+
+/* An involuntary stop ends the renewals, except that a member that shuts down must still drain. */
+static uint64_t next_renewal_ms(const struct supervisor *supervisor)
+{
+    const struct run *run = supervisor->run;
+    bool drains = run->outlives_lease && run->shutting_down && !supervisor->shared->result.rejected;
+    bool renews = drains || (supervisor->voluntary && !supervisor->shared->result.killed);
+    return atomic_load(&supervisor->shared->stopping) && !renews ? UINT64_MAX : supervisor->renew_ms;
+}
+
+void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
+{
+    struct supervisor supervisor = {.run = run, .shared = shared, .parent = parent, .fds = {-1, -1}};
+    char error[512];
+    sigset_t signals;
+    sigfillset(&signals); /* includes Ctrl-Z, so that the lease of a suspended job is still renewed */
+    sigprocmask(SIG_BLOCK, &signals, NULL);
+    prctl(PR_SET_NAME, "keeper"); /* killall -9 coordd then misses this process, which cleans up */
+    prctl(PR_SET_PDEATHSIG, SIGCHLD);
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    supervisor.fds[0] = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    /* clears the inherited list, since every future descendant belongs to the command */
+    tree_exclude_existing();
+    if (run->args->pipe) pipe_detach(); /* The program must notice when the main process dies. */
+    start_command(&supervisor);         /* before any connection exists that the command could inherit */
+    cli_hide(run->args, "keeper");      /* pkill -9 -f 'coordd lock' then misses this process too */
+    supervisor.client = client_open(&run->args->cluster, error, sizeof error);
+    if (!supervisor.client) abort();
+    client_hold(supervisor.client);
+    supervisor.started_ms = supervisor.check_ms = boot_ms();
+    supervisor.renew_ms = client_lease_due_ms(&run->lease);
+    client_set_poll_hook(supervisor.client, supervisor.fds, poll_hook, &supervisor);
+    while (poll_hook(&supervisor) >= 0)
+        if (is_unhealthy_holder(&supervisor))
+            give_up_grant(&supervisor);
+        else if (boot_ms() < next_renewal_ms(&supervisor))
+            pause_until(&supervisor, next_renewal_ms(&supervisor));
+        else
+            renew(&supervisor);
+    atomic_store(&shared->stop_ms, UINT64_MAX);
+    atomic_store(&shared->kill_ms, UINT64_MAX);
+    shared->ended = true;
+    read_output(&supervisor);
+    supervisor.cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
+    client_set_poll_hook(supervisor.client, NULL, cleanup_poll_hook, &supervisor);
+    shared->result.release_failed = !shared_finish(shared, run, supervisor.client);
+    client_close(supervisor.client);
+    shared->finished = true;
+    _exit(0);
+}

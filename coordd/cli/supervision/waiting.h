@@ -1,0 +1,58 @@
+/* Waits for a grant on a lease, and renews that lease during the wait. The lease keeps the client's place
+ * in the wait queue if the node that has the request fails, and it frees everything if the client dies. */
+#ifndef COORDD_CLI_WAITING_H
+#define COORDD_CLI_WAITING_H
+
+#include "coordd/cli/supervision/lease.h"
+
+struct waiting {
+    struct cli_args *args;
+    const char *owner;        /* the owner of the lease */
+    const char *description;  /* what the client waits for, as named in messages */
+    const char *path;         /* its API path if it is a lock, an election or run-once work; otherwise NULL */
+    const char *holder[2];    /* where a rejection names the holder, such as {"holder", "owner"} */
+    const char *settled_code; /* error code that ends the wait successfully, or NULL */
+    const char *retry_code;   /* an error code after which the wait starts again, or NULL */
+    struct slice body;        /* JSON arguments in addition to those of the target, if any */
+    bool idempotent;          /* as in struct request */
+    bool may_idle;            /* A program that closes its pipe meanwhile has not missed anything. */
+    enum retry_pacing pacing; /* likewise */
+    bool (*is_granted)(const struct response *response); /* NULL: every 2xx response is a grant */
+    struct client_lease lease;                           /* the lease to which the grant is attached */
+    /* If set, this runs after a grant and may delay the command. False means that the grant was lost. */
+    bool (*confirm)(struct waiting *waiting, const struct response *grant);
+    void *context;
+    bool failed; /* `confirm` sets this after it has printed an error, which ends the wait. */
+    /* Internal state: */
+    struct client *client, *renewer;
+    struct idempotency_key key;  /* that of the latest request, while its outcome is unknown */
+    uint64_t short_waits_end_ms; /* Until then, requests wait only briefly. */
+    int fds[2], signal;
+    uint64_t end_ms;            /* when --wait expires */
+    uint64_t connect_end_ms;    /* when to give up if no node has ever responded */
+    uint64_t deadlock_check_ms; /* when to look for a deadlock next; 0: never */
+    bool connected, timed_out, deadlocked, outage_reported;
+};
+
+/* Opens the HTTP clients. Prints an error and returns false on failure. */
+bool waiting_open(struct waiting *waiting);
+/* Returns 0 if `response` holds a grant or the settled_code error. Otherwise returns an exit code, after
+ * printing the error unless the code is EXIT_TIMEOUT. On a signal or a closed pipe, it revokes the lease and
+ * terminates the process. */
+int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response);
+/* Prints `prefix`, what the client waits for, and the holder or other obstacle that `response` reports. */
+void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response);
+/* Starts the time limit of --wait, for a caller that sends its own requests with waiting->client. */
+void waiting_begin(struct waiting *waiting, uint64_t wait_ms);
+/* Call this after such a request has failed. If a retry can succeed, it pauses and returns true. On a signal,
+ * it terminates the process. */
+bool waiting_retry(struct waiting *waiting, const struct response *response);
+/* Closes the HTTP clients but keeps the lease. Call it before running a command. */
+void waiting_close(struct waiting *waiting);
+/* Revokes the lease and closes the HTTP clients. */
+void waiting_end(struct waiting *waiting);
+
+/* Returns HOST:PID, which identifies this process to other clients. */
+const char *waiting_default_owner(void);
+
+#endif
