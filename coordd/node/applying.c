@@ -1,7 +1,7 @@
 /* A turn stops applying after about 10 ms and continues in the next turn, so that a backlog of expensive
  * entries does not delay heartbeats, votes and the requests of other nodes. Reads, renewals and expiries wait
  * only for the entries that were committed before them. Admission control keeps that backlog short
- * (request/admission.h). */
+ * (request/writes/admission.h). */
 #include "coordd/node/applying.h"
 
 #include "api/call/answers.h"
@@ -23,12 +23,12 @@
 #include "coordd/node/disk/oversized.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/deferred_work.h"
-#include "coordd/node/request/audit.h"
-#include "coordd/node/request/authorize.h"
-#include "coordd/node/request/journal_writer.h"
-#include "coordd/node/request/jwt_callers.h"
+#include "coordd/node/request/access/audit.h"
+#include "coordd/node/request/access/authorize.h"
+#include "coordd/node/request/access/journal_writer.h"
+#include "coordd/node/request/access/jwt_callers.h"
 #include "coordd/node/request/pending.h"
-#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/writes/proposals.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/time/entry_time.h"
 #include "coordd/watch/watch.h"

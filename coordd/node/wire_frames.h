@@ -58,7 +58,7 @@ FRAME(WIRE_RELAYED_INCARNATION, 26, relayed_incarnation_record, URGENT, MEMBERS,
       incarnation_receive_relayed(node, from, data))
 FRAME(WIRE_JOIN_OBSERVER, 27, join_record, URGENT, ANY_NODE, dispatch_join(node, from, data, true))
 FRAME(WIRE_ETCD_URL, 28, etcd_url_record, URGENT, MEMBERS, peer_info_update_etcd_url(node, from, data))
-/* These two must keep their place among the entries or commands (request/presence.h). */
+/* These two must keep their place among the entries or commands (handoffs/presence.h). */
 FRAME(WIRE_PRESENCE_REQUEST, 29, presence_record, BULK, MEMBERS, presence_receive_request(node, from, data))
 FRAME(WIRE_PRESENCE, 30, presence_record, BULK, MEMBERS, presence_receive(node, from, data))
 /* Like WIRE_READ_INDEX_REPLY, for a renewal. It adds the leader's entry time. */
@@ -73,14 +73,14 @@ FRAME(WIRE_CHANGE, 34, change_record, URGENT, MEMBERS, dispatch_call(node, from,
 FRAME(WIRE_LINKS, 35, links_record, URGENT, MEMBERS | EVEN_IF_FULL, peer_info_update_links(node, from, data))
 /* A follower has received entries, and its waiting clients are connected. */
 FRAME(WIRE_RECEIPT, 36, receipt_record, URGENT, MEMBERS, receipts_receive(node, from, data))
-/* A follower that is behind has the leader run a whole renewal (request/delegation.h). */
+/* A follower that is behind has the leader run a whole renewal (reads/delegation.h). */
 FRAME(WIRE_RENEW, 37, renew_record, URGENT, MEMBERS, question_remote_renewal(node, from, data))
 FRAME(WIRE_RENEWED, 38, renewed_record, URGENT, MEMBERS, question_renewal_receive(node, data))
-/* The TTLs that a follower's response needs travel with the notice of the commit (request/known_ttls.h). */
+/* The TTLs that a follower's response needs travel with the notice of the commit (handoffs/known_ttls.h). */
 FRAME(WIRE_TTLS_WANTED, 39, ttls_record, URGENT, MEMBERS, known_ttls_receive_wanted(node, from, data))
 FRAME(WIRE_TTLS, 40, ttls_record, BULK, MEMBERS, known_ttls_receive(node, data))
 FRAME(WIRE_SYMPTOMS, 41, symptoms_record, URGENT, MEMBERS, symptoms_receive(node, from, data))
-/* A follower has no clients (request/idle_follower.h). */
+/* A follower has no clients (writes/idle_follower.h). */
 FRAME(WIRE_IDLE, 42, idle_record, URGENT, MEMBERS, idle_follower_receive(node, from, data))
 /* A node asks for the loads of group members (leader/member_loads.h). */
 FRAME(WIRE_LOADS_REQUEST, 43, member_loads_record, BULK, MEMBERS, member_loads_respond(node, from, data))

@@ -5,7 +5,7 @@
 #include "coordd/config/suspend_list.h"
 #include "coordd/crash/crash_record.h"
 #include "coordd/crash/line.h"
-#include "coordd/node/request/suspension.h"
+#include "coordd/node/request/writes/suspension.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 

@@ -1,4 +1,4 @@
-/* Decides which operations the node suspends (coordd/node/request/suspension.h). Only the main thread uses it. */
+/* Decides which operations the node suspends (coordd/node/request/writes/suspension.h). Only the main thread uses it. */
 #ifndef COORDD_PROCESS_SUSPENDING_H
 #define COORDD_PROCESS_SUSPENDING_H
 

@@ -26,7 +26,7 @@ add_executable(sim ${sim_sources} ${node_sources} ${kept_sources} ${shared_sourc
 target_compile_definitions(sim PRIVATE DIGEST_ENTRIES=32 KEPT_ENTRIES=3 APPEND_BYTES_MAX=600 APPLY_ENTRIES=2 READS_PER_TURN=2 BUSY_LOG_ENTRIES=1 INCARNATION_MS=10000 ROWS_HELD_MAX=4000)
 set_source_files_properties(${CMAKE_SOURCE_DIR}/lib/coord/primitive/kv/kv_count.c
   PROPERTIES COMPILE_DEFINITIONS "KV_BUCKET_KEYS=1;KV_TIER_FACTOR=6")
-set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/request/admission.c PROPERTIES
+set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/request/writes/admission.c PROPERTIES
   COMPILE_OPTIONS "-include;tests/sim/world/admission_window.h;-DADMISSION_WINDOW_US=sim_admission_window_us()")
 set_source_files_properties(${CMAKE_SOURCE_DIR}/coordd/node/disk/committing.c PROPERTIES
   COMPILE_OPTIONS "-include;tests/sim/world/postponement.h;-DPOSTPONES_COMMITS=sim_postpones_commits()")

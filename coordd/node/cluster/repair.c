@@ -18,7 +18,7 @@
 #include "base/json.h"
 #include "coordd/node/cluster/small_file.h"
 #include "coordd/node/context.h"
-#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/access/journal_writer.h"
 #include "coordd/process/clock.h"
 #include "coordd/process/log.h"
 #include "storage/disk.h"

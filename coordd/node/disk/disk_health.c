@@ -4,7 +4,7 @@
 #include "coord/journal/journal.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
-#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/access/journal_writer.h"
 
 enum {
     SLOW_FOR_MS = 3000,  /* How long the disk must be slow before it is reported as slow. */

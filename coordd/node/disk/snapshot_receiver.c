@@ -9,7 +9,7 @@
 #include "coordd/node/disk/snapshot_sender.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/request/pending.h"
-#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/writes/proposals.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/time/entry_time.h"
 #include "coordd/watch/watch.h"

@@ -26,7 +26,7 @@
 #include "coord/coord.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/wait.h"
-#include "coordd/node/request/audit.h"
+#include "coordd/node/request/access/audit.h"
 
 /* A response that lacks the remaining TTLs of its leases. `leases` lists them in their order in the
  * response. */

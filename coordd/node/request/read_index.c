@@ -2,7 +2,7 @@
 #include "coordd/node/request/read_index.h"
 
 #include "coordd/node/context.h"
-#include "coordd/node/request/question_ttls.h"
+#include "coordd/node/request/reads/question_ttls.h"
 
 void read_index_add_call(struct node *node, struct call *call)
 {

@@ -13,7 +13,7 @@
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/leader/observations.h"
 #include "coordd/node/request/pending.h"
-#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/writes/proposals.h"
 
 enum {
     PATIENCE_MS = 1000,              /* The wait for a renewal, or for the end of a task. */

@@ -1,4 +1,4 @@
-/* Checks the grants that an entry finalizes without a wait.take (coordd/node/request/presence.h). */
+/* Checks the grants that an entry finalizes without a wait.take (coordd/node/request/handoffs/presence.h). */
 #ifndef COORDD_TESTS_SIM_JUDGES_JUDGE_PRESENCE_H
 #define COORDD_TESTS_SIM_JUDGES_JUDGE_PRESENCE_H
 

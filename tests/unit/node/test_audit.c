@@ -1,6 +1,6 @@
 // links: daemon support
 /* The log has a bounded number of denied requests in each minute. */
-#include "coordd/node/request/audit.h"
+#include "coordd/node/request/access/audit.h"
 #include "tests/support/calls.h"
 #include "tests/unit/cmocka_all.h"
 

@@ -1,7 +1,7 @@
 // links: node_fake support
 /* Renewals and remaining TTLs at a follower that is distant or behind. */
 #include "coord/level.h"
-#include "coordd/node/request/delegation.h"
+#include "coordd/node/request/reads/delegation.h"
 #include "tests/unit/node/leader_world.h"
 
 enum { TTL_MS = 10000, SESSION = 1 << LEASE_ENTRY_BITS };

@@ -1,6 +1,6 @@
 // links: node_fake support
 /* The node's cache and queue of JWTs. */
-#include "coordd/node/request/jwt_callers.c" // NOLINT(bugprone-suspicious-include): the test needs its limits
+#include "coordd/node/request/access/jwt_callers.c" // NOLINT(bugprone-suspicious-include): the test needs its limits
 
 #include "tests/unit/access/jwt_world.h"
 #include "base/resource.h"

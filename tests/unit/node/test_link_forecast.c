@@ -1,6 +1,6 @@
 // links: node_fake support
 /* The rates of slow links, and the commands that a node rejects because of them. */
-#include "coordd/node/request/link_window.h"
+#include "coordd/node/request/writes/link_window.h"
 #include "tests/unit/node/leader_world.h"
 
 enum { STEP_MS = 500, RATE = 10000, INTERVAL_BYTES = RATE * STEP_MS / 1000, BACKLOG = 100 * RATE };

@@ -1,7 +1,7 @@
 /* The clocks, the API threads, the log messages and the end of the process. */
 #include "coordd/process/log.h"
 #include "base/memory.h"
-#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/access/journal_writer.h"
 #include "tests/unit/node/fake/node.h"
 #include "tests/unit/node/fake/wrap.h"
 
