@@ -1,6 +1,7 @@
 # The simulator: the shipped node, log and state machine with a world of its own.
 file(GLOB sim_sources CONFIGURE_DEPENDS *.c */*.c)
 file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/coordd/node/*.c ${CMAKE_SOURCE_DIR}/coordd/node/*/*.c
+  ${CMAKE_SOURCE_DIR}/coordd/node/request/*/*.c
   ${CMAKE_SOURCE_DIR}/coordd/watch/*.c)
 set(kept_sources first_index force_new_cluster incarnation_file
   log/flush_mark log/frame log/raftlog log/raftlog_damage log/raftlog_measure log/raftlog_open log/raftlog_tail log/segment
