@@ -1,12 +1,13 @@
 """The cases that every client library must pass and that do not depend on how fast the machine is."""
 
 import contextlib
+import socket
 import threading
 import time
 
 import pytest
 
-from tests.clients.driver import LANGUAGES, LONG, Driver, eventually, missing_tools, together
+from tests.clients.driver import LANGUAGES, LIMIT_S, LONG, Driver, eventually, missing_tools, together
 from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD, Tunnel, first, response, stream, success
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority
@@ -513,6 +514,7 @@ def test_tls_tokens_and_variables(everyone, tmp_path):
 
     def arguments(t):
         assert "alice" in identity(t.client([url], ca=authority.ca, cert=cert, key=key))
+        assert "first" in identity(t.client([url.removeprefix("https://")], ca=authority.ca, token=tokens[0]))
         assert "first" in identity(t.client([f"unix:{tmp_path}/socket"], token=tokens[0]))
         t.client([url], ca=stranger.ca, timeout=1).send("put", key="k", value="v").error("unavailable")
         t.client([url], ca=authority.ca, token="wrong").send("put", key="k", value="v").error("refused", "unauthenticated")
@@ -576,6 +578,65 @@ def test_tls_tokens_and_variables(everyone, tmp_path):
         node.request("PUT", "/v1/auth/policies/all", {"rules": [{"path": "*", "may": ["read", "use"]}]}, as_admin)
         tokens = [create_token("first"), create_token("second")]
         everyone(arguments, rotation, renewed_certificate, variables, the_former_variable)
+
+
+def test_an_endpoint_without_a_scheme_follows_the_tls_settings(everyone, tmp_path):
+    authority, token = Authority(tmp_path, "ca"), "an-access-token-0123456789"
+    cert, key = authority.certificate("alice")
+
+    def first_bytes(t, other_uses_tls=False, variables=None, **options):
+        """Returns what the client sends to an endpoint without a scheme."""
+        (directory := tmp_path / t.name).mkdir()
+        driver = t.stack.enter_context(Driver(t.name, t.driver.command, directory, **variables)) if variables else t.driver
+        others = [t.closed_port().replace("http", "https")] if other_uses_tls else []
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(LIMIT_S)
+            client = driver.client([f"127.0.0.1:{listener.getsockname()[1]}", *others], token=token, timeout=5, **options)
+            client.send("get", key="k")
+            with listener.accept()[0] as connection:
+                received = connection.recv(2, socket.MSG_WAITALL)
+            client.send("close").end()
+            return received
+
+    def expect(start, **settings):
+        def check(t):
+            assert first_bytes(t, **settings) == start, (t.name, settings)
+        return check
+
+    handshake = b"\x16\x03"
+    everyone(expect(b"GE"), expect(handshake, ca=authority.ca), expect(handshake, cert=cert, key=key),
+             expect(handshake, other_uses_tls=True),
+             expect(handshake, variables={"COORDD_CA": str(authority.ca)}))
+
+
+def test_a_client_with_tls_files_sends_no_token_in_plain_text(everyone, tmp_path):
+    """The address 0.0.0.0 leads to this machine, but does not count as loopback. Creating a client does not connect."""
+    authority, token = Authority(tmp_path, "ca"), "an-access-token-0123456789"
+    (cert, key), file = authority.certificate("alice"), tmp_path / "token"
+    file.write_text(token)
+
+    def rejected(client, url):
+        message = client.created.error("invalid")["message"]
+        assert f"{url} without TLS" in message and token not in message, message
+
+    def arguments(t):
+        port = t.closed_port().rpartition(":")[2]
+        for url in (f"http://{host}:{port}" for host in ("127.0.0.1.localhost", "localhost.localhost", "[::]", "0.0.0.0")):
+            rejected(t.client([f"https://127.0.0.1:{port}", url], ca=authority.ca, token=token), url)
+        rejected(t.client([url], cert=cert, key=key, token_file=file), url)
+        t.client([url], token=token).created.result()
+        t.client([url], ca=authority.ca).created.result()
+        safe = [f"{host}:{port}" for host in ("http://LocalHost", "http://127.9.9.9", "http://[::1]", "0.0.0.0")]
+        t.client([*safe, f"unix:{tmp_path}/socket"], ca=authority.ca, token=token).created.result()
+
+    def variables(t):
+        url = t.closed_port().replace("127.0.0.1", "0.0.0.0")
+        with Driver(t.name, t.driver.command, tmp_path, COORDD_ENDPOINTS=url, COORDD_CA=str(authority.ca),
+                    COORDD_ACCESS_TOKEN=token) as driver:
+            rejected(driver.client(), url)
+            driver.client(t.urls).hold(name=t.name, ttl=LONG).finish().result()
+
+    everyone(arguments, variables)
 
 
 def test_an_unhealthy_member_joins_as_unhealthy(everyone):

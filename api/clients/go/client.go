@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,17 +70,8 @@ func New(config Config) (*Client, error) {
 	if err := c.credentials.loadToken(); err != nil {
 		return nil, err
 	}
-	for _, address := range config.URLs {
-		if address = strings.TrimSpace(address); address != "" {
-			h, err := newHost(address, c)
-			if err != nil {
-				return nil, err
-			}
-			c.hosts = append(c.hosts, h)
-		}
-	}
-	if len(c.hosts) == 0 {
-		return nil, invalid("the list of endpoints is empty")
+	if c.hosts, err = newHosts(c); err != nil {
+		return nil, err
 	}
 	presentsCertificate := config.Cert != "" && !slices.ContainsFunc(c.hosts, func(h *host) bool { return h.base.Scheme != "https" })
 	if !explicitToken && c.credentials.token() == "" && !presentsCertificate && os.Getenv("COORDD_TOKEN") != "" {

@@ -14,6 +14,7 @@ import (
 // Config has the settings of a Client. An empty field takes its value from the variable that its comment names.
 type Config struct {
 	// URLs lists all nodes as http://HOST:PORT, https://HOST:PORT or unix:/PATH (COORDD_ENDPOINTS).
+	// HOST:PORT uses TLS if CA or Cert is set, or if another endpoint does.
 	URLs []string
 	// Token is the access token (COORDD_ACCESS_TOKEN).
 	Token string

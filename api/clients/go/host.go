@@ -38,6 +38,43 @@ type host struct {
 	nextLookup time.Duration
 }
 
+// newHosts parses Config.URLs. With a CA or a client certificate, it rejects an endpoint that would expose the access token.
+func newHosts(c *Client) (hosts []*host, err error) {
+	setting := "CA"
+	if c.config.CA == "" {
+		setting = "Cert"
+	}
+	hasTLSFiles := c.config.CA != "" || c.config.Cert != ""
+	tlsByDefault := hasTLSFiles || strings.Contains(strings.ToLower(strings.Join(c.config.URLs, ",")), "https://")
+	for _, address := range c.config.URLs {
+		if address = strings.TrimSpace(address); address == "" {
+			continue
+		}
+		if tlsByDefault && !strings.Contains(address, "://") && !strings.HasPrefix(address, "unix:") {
+			address = "https://" + address
+		}
+		h, err := newHost(address, c)
+		if err != nil {
+			return nil, err
+		}
+		if hasTLSFiles && h.isUnencrypted() && c.credentials.token() != "" {
+			return nil, invalid("%s is set, but the access token would be sent to %s without TLS; use https://, or remove %s and COORDD_%s",
+				setting, address, setting, strings.ToUpper(setting))
+		}
+		hosts = append(hosts, h)
+	}
+	if len(hosts) == 0 {
+		return nil, invalid("the list of endpoints is empty")
+	}
+	return hosts, nil
+}
+
+// isUnencrypted reports whether requests cross a network in plain text.
+func (h *host) isUnencrypted() bool {
+	ip, _ := netip.ParseAddr(h.base.Hostname())
+	return h.base.Scheme != "https" && !ip.IsLoopback() && !strings.EqualFold(h.base.Hostname(), "localhost")
+}
+
 func newHost(address string, c *Client) (*host, error) {
 	socket, isUnix := strings.CutPrefix(address, "unix:")
 	text := address

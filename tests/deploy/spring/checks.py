@@ -107,12 +107,14 @@ def check_bare(jar: Path, directory: Path) -> None:
     token.touch(0o600)
     token.write_text("0123456789" * 4)
     flags = ["--listen", f"http://127.0.0.1:{plain},127.0.0.1:{secure}", "--tls-cert", cert, "--tls-key", key]
-    settings = f"endpoints=https://127.0.0.1:{secure}", f"ca={authority.ca}", f"access-token={token.read_text()}"
+    settings = f"endpoints=127.0.0.1:{secure}", f"ca={authority.ca}", f"access-token={token.read_text()}"
     with Node(directory / "node", *map(str, flags), "--admin-token-file", str(token)):
         with started(jar, directory / "bare.log", *settings) as application:
             assert application.process.wait(600) == 0
         with started(jar, directory / "invalid.log", *settings, "lock-ttl=15") as application:
             application.printed("(coordd.lock-ttl must be from 500ms)")
+        with started(jar, directory / "exposed.log", f"endpoints=http://0.0.0.0:{plain}", *settings[1:]) as application:
+            application.printed(f"(the access token would be sent to http://0.0.0.0:{plain} without TLS)")
 
 
 def check_full(jar: Path, directory: Path) -> None:

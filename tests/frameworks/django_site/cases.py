@@ -162,3 +162,5 @@ def test_bad_input():
         pytest.raises(CommandError, call_command, "coordd_worker", flag)
     with options(unknown=1):
         pytest.raises(InvalidTaskBackend, shop.echo.enqueue, 1)
+    with options(urls=os.environ["COORDD_ENDPOINTS"].replace("127.0.0.1", "0.0.0.0"), ca="ca.pem"):
+        pytest.raises(InvalidTaskBackend, shop.echo.enqueue, 1).match("without TLS")

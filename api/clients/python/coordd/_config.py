@@ -41,6 +41,19 @@ class Endpoint(Node):
             raise OSError(f"cannot resolve {self.host}: {self.lookup_error}")
         return self.address, self.port
 
+    def is_unencrypted(self) -> bool:
+        """Whether requests cross a network in plain text."""
+        is_loopback = self.host == "localhost" or self.address == "::1" or self.address.startswith("127.")
+        return not (self.tls or is_loopback)
+
+
+def _endpoints(urls: str | Sequence[str], has_tls_files: bool) -> list[Endpoint]:
+    entries = [url.strip() for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
+    if not entries:
+        raise ValueError("the list of endpoints is empty")
+    tls = has_tls_files or any(url.lower().startswith("https://") for url in entries)
+    return [Endpoint(f"https://{url}" if tls and "://" not in url and not url.startswith("unix:") else url) for url in entries]
+
 
 def _setting(argument: FilePath | None, variable: str) -> str | None:
     return os.fspath(argument) if argument is not None else os.environ.get(variable) or None
@@ -74,9 +87,8 @@ class Config:
         self.spread = _spread_variable() if spread is None else spread
         if urls is None:
             urls = os.environ.get("COORDD_ENDPOINTS") or "http://127.0.0.1:7400"
-        self.endpoints = [Endpoint(url.strip()) for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
-        if not self.endpoints:
-            raise ValueError("the list of endpoints is empty")
+        self._tls_files = _setting(ca, "COORDD_CA"), _setting(cert, "COORDD_CERT"), _setting(key, "COORDD_KEY")
+        self.endpoints = _endpoints(urls, any(self._tls_files))
         if self.spread:
             random.SystemRandom().shuffle(self.endpoints)  # The application may have seeded the shared generator.
         self.timeout = seconds(timeout)
@@ -85,7 +97,6 @@ class Config:
         self._token_file = None if token is not None and token_file is None else _setting(token_file, "COORDD_TOKEN_FILE")
         text = os.environ.get("COORDD_ACCESS_TOKEN", "") if token is None else token
         self._token = self._read_token(self._token_file) if self._token_file else _clean_token(text, "the access token")
-        self._tls_files = _setting(ca, "COORDD_CA"), _setting(cert, "COORDD_CERT"), _setting(key, "COORDD_KEY")
         self._tls: tuple[list[object], ssl.SSLContext] | None = None
         if self._tls_files[2] and not self._tls_files[1]:
             raise ValueError("key needs cert, the client certificate that belongs to it")
@@ -94,6 +105,11 @@ class Config:
             raise ValueError("COORDD_TOKEN does not supply the access token; rename it to COORDD_ACCESS_TOKEN")
         if any(endpoint.tls for endpoint in self.endpoints):
             self.tls_context()
+        for endpoint in self.endpoints:
+            if self._token and any(self._tls_files) and endpoint.is_unencrypted():
+                name = "ca" if self._tls_files[0] else "cert"
+                raise ValueError(f"{name} is set, but the access token would be sent to {endpoint.url} without TLS; "
+                                 f"use https://, or remove {name} and COORDD_{name.upper()}")
 
     def for_standby(self) -> dict[str, object]:
         """The arguments for an equivalent Config in a process with a different working directory."""

@@ -2,6 +2,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
+import { isIPv4 } from "node:net";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { types } from "node:util";
 import type { ClientOptions, Middleware } from "./api.js";
@@ -61,6 +62,17 @@ function parseEndpoint(url: string): Endpoint {
   return { url, socketPath, tls, host, port, authority: parts.host, prefix: parts.pathname.replace(/\/+$/, "") };
 }
 
+function parseEndpoints(list: readonly string[], hasTlsFiles: boolean): Endpoint[] {
+  const urls = list.map((url) => url.trim()).filter(Boolean);
+  const tls = hasTlsFiles || urls.some((url) => /^https:\/\//i.test(url));
+  return urls.map((url) => parseEndpoint(tls && !/^unix:|:\/\//.test(url) ? `https://${url}` : url));
+}
+
+/** Whether requests cross a network in plain text. */
+function isUnencrypted({ tls, host }: Endpoint): boolean {
+  return !(tls || host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127.")));
+}
+
 function variable(name: string): string | undefined {
   return process.env[name] || undefined;
 }
@@ -113,7 +125,8 @@ export class Config {
     const list = typeof urls === "string" ? urls.split(",") : urls;
     this.spread = options.spread ?? spreadVariable();
     if (typeof this.spread !== "boolean") throw new TypeError("spread must be true or false");
-    const [first, ...others] = this.inOrderOfUse(list).map((url) => url.trim()).filter(Boolean).map(parseEndpoint);
+    const { ca = variable("COORDD_CA"), cert = variable("COORDD_CERT"), key = variable("COORDD_KEY") } = options;
+    const [first, ...others] = parseEndpoints(this.inOrderOfUse(list), Boolean(ca || cert));
     if (!first) throw new TypeError("the list of endpoints is empty");
     this.endpoints = [first, ...others];
     this.timeout = milliseconds(options.timeout ?? "30s", "timeout");
@@ -128,7 +141,6 @@ export class Config {
     this.#tokenFile = options.tokenFile ?? (options.token === undefined ? variable("COORDD_TOKEN_FILE") : undefined);
     const token = options.token ?? variable("COORDD_ACCESS_TOKEN") ?? "";
     this.#token = this.#tokenFile ? readToken(this.#tokenFile) : cleanToken(token, "the access token");
-    const { ca = variable("COORDD_CA"), cert = variable("COORDD_CERT"), key = variable("COORDD_KEY") } = options;
     if (key && !cert) throw new TypeError("key needs cert, the client certificate that belongs to it");
     if ([ca, cert, key].some((path) => path !== undefined && (typeof path !== "string" || path.includes("-----BEGIN")))) {
       throw new TypeError("ca, cert and key must be the paths of PEM files, and not their contents");
@@ -139,6 +151,12 @@ export class Config {
     }
     this.#tlsFiles = [ca, cert, key];
     if (this.endpoints.some((endpoint) => endpoint.tls)) this.tlsContext();
+    const unencrypted = this.endpoints.find(isUnencrypted);
+    if (unencrypted && this.#token && (ca || cert)) {
+      const name = ca ? "ca" : "cert";
+      const remedy = `use https://, or remove ${name} and COORDD_${name.toUpperCase()}`;
+      throw new TypeError(`${name} is set, but the access token would be sent to ${unencrypted.url} without TLS; ${remedy}`);
+    }
   }
 
   static fromRoute({ endpoints, cluster, token, tokenFile, tlsFiles, tlsContents: contents }: Route, onWarning: Logger): Config {

@@ -60,8 +60,10 @@ class Backend(KeyValueStoreBackend):
 
     def __init__(self, app: Celery, url: str | None = None, **options: Any) -> None:
         super().__init__(app=app, url=url or "coordd://", **options)
+        # Celery passes broker_use_ssl only to the broker, but the backend sends the same token to the same cluster.
+        follows_broker = self.url.startswith("coordd://") and "coordd" in str(app.conf.broker_url).partition("://")[0]
         self._client = connect([parse_url(each) for each in self.url.split(";")], app.conf.result_backend_transport_options,
-                               *backend_times(app.conf))
+                               *backend_times(app.conf), ssl=app.conf.broker_use_ssl if follows_broker else None)
 
     def __reduce__(self, args: tuple[Any, ...] = (), kwargs: Json | None = None) -> Any:
         return super().__reduce__(args, (kwargs or {}) | {"url": self.url, "expires": self.expires})  # type: ignore[call-arg]

@@ -97,10 +97,10 @@ def connect(urls: Sequence[Mapping[str, Any]], options: Mapping[str, Any], timeo
         raise ImproperlyConfigured(f"the path of a coordd URL may have only letters, digits, - and _, but it is {namespace!r}")
     if setting("userid") and not setting("password"):
         raise ImproperlyConfigured("the access token is the password of the URL: coordds://:TOKEN@HOST:PORT")
-    scheme = "https" if setting("transport") == "coordds" or ssl else "http"
+    scheme = "https://" if setting("transport") == "coordds" or ssl else ""  # Otherwise, COORDD_CA or COORDD_CERT selects TLS.
     files = {name.removeprefix("ssl_"): path for name, path in ssl.items()} if isinstance(ssl, Mapping) else {}
     hosts = [(url["hostname"] or "127.0.0.1", url["port"] or DEFAULT_PORT) for url in urls]
-    endpoints = tuple(f"{scheme}://[{host}]:{port}" if ":" in host else f"{scheme}://{host}:{port}" for host, port in hosts)
+    endpoints = tuple(f"{scheme}[{host}]:{port}" if ":" in host else f"{scheme}{host}:{port}" for host, port in hosts)
     credentials = {argument: files.get(name) for name, argument in TLS_FILES.items()}
     return _shared_cluster(endpoints, namespace, timeout, ceiling, token=setting("password"),
                            token_file=options.get("token_file"), **credentials)

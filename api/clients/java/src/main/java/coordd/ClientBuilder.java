@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 
 /** The settings of a {@link Client}. Each has the environment variable that its method names as its default. */
@@ -89,6 +90,23 @@ public final class ClientBuilder {
         return this;
     }
 
+    /** Names a setting that shows that the application expects TLS. */
+    private Optional<String> tlsSetting() {
+        if (sslContext != null) {
+            return Optional.of("sslContext");
+        }
+        if (ca != null) {
+            return Optional.of("ca (COORDD_CA)");
+        }
+        return Optional.ofNullable(cert).map(file -> "a client certificate (COORDD_CERT)");
+    }
+
+    private List<String> endpointsWithSchemes() {
+        boolean tls = tlsSetting().isPresent() || endpoints.contains("https://");
+        return Stream.of(endpoints.split(",")).map(String::strip).filter(each -> !each.isEmpty())
+                .map(each -> tls && !each.contains("://") && !each.startsWith("unix:") ? "https://" + each : each).toList();
+    }
+
     /** Checks the settings and returns a client. It does not connect yet. */
     public Client build() {
         Credentials credentials = new Credentials(token, tokenFile, ca, cert, key, sslContext);
@@ -97,12 +115,18 @@ public final class ClientBuilder {
             case "0", "false" -> false;
             default -> throw new IllegalArgumentException("COORDD_SPREAD must be 1, true, 0 or false");
         };
-        Transport transport = new Transport(List.of(endpoints.split(",")), credentials, timeout, spreads);
+        Transport transport = new Transport(endpointsWithSchemes(), credentials, timeout, spreads);
         // An SSLContext replaces the files, and does not reveal whether it has a client certificate.
         boolean presentsCertificate = cert != null && sslContext == null
                 && transport.hosts.stream().allMatch(host -> host.secure);
         if (!explicitToken && credentials.token().isEmpty() && !presentsCertificate && variable("COORDD_TOKEN").isPresent()) {
             throw new IllegalArgumentException("COORDD_TOKEN does not supply the access token; rename it to COORDD_ACCESS_TOKEN");
+        }
+        for (Host host : transport.hosts) {
+            if (host.isUnencrypted() && tlsSetting().isPresent() && !credentials.token().isEmpty()) {
+                throw new IllegalArgumentException(tlsSetting().get() + " is set, but the access token would be sent to "
+                        + host.address + " without TLS; use https://, or remove that setting");
+            }
         }
         return new Client(transport, List.copyOf(middleware));
     }

@@ -21,6 +21,7 @@ final class Host {
     private static final Pattern URL =
             Pattern.compile("(?:(https?)://)?(([\\w.-]+|\\[[\\w:.%]+])(?::(\\d{1,5}))?)(/[!-~&&[^?#]]*?)??/*");
     private static final Pattern ADDRESS = Pattern.compile("[\\d.]+|.*:.*");
+    private static final Pattern LOOPBACK = Pattern.compile("(?i)localhost|::1|127(\\.(25[0-5]|2[0-4]\\d|1?\\d?\\d)){3}");
     /** An attempt without a response is slow after this time. */
     private static final long SLOW = 500 * Clock.MILLISECOND;
     /** By default, the JVM caches the addresses of a name for 30 s, during which they must not replace newer ones. */
@@ -70,6 +71,11 @@ final class Host {
         if (secure) {
             transport.credentials.tls();
         }
+    }
+
+    /** Whether requests cross a network in plain text. */
+    boolean isUnencrypted() {
+        return !secure && !LOOPBACK.matcher(name).matches();
     }
 
     /** Records a slow or failed attempt, whose cause may be that the name has a new address. */

@@ -45,8 +45,7 @@ final class Transport {
         this.spread = spread;
         this.credentials = credentials;
         this.timeout = timeout;
-        hosts = inOrderOfUse(endpoints).stream().filter(each -> !each.isBlank())
-                .map(each -> new Host(each.strip(), this)).toList();
+        hosts = inOrderOfUse(endpoints).stream().map(each -> new Host(each, this)).toList();
         if (hosts.isEmpty()) {
             throw new IllegalArgumentException("the list of endpoints is empty");
         }
