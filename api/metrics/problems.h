@@ -3,7 +3,7 @@
 #define COORDD_API_METRICS_PROBLEMS_H
 
 #include "base/buffer.h"
-#include "coord/primitive/diagnosis/access_gap.h"
+#include "coord/gap/access_gap.h"
 #include "coord/primitive/diagnosis/findings.h"
 
 struct node_problems {

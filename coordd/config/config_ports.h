@@ -2,7 +2,7 @@
 #ifndef COORDD_CONFIG_PORTS_H
 #define COORDD_CONFIG_PORTS_H
 
-#include "coord/primitive/diagnosis/access_gap.h"
+#include "coord/gap/access_gap.h"
 #include "coordd/config/config.h"
 
 struct port_settings config_ports(const struct config *config);

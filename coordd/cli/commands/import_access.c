@@ -3,7 +3,7 @@
 
 #include "coord/access/access.h"
 #include "coord/access/rule_set.h"
-#include "coord/primitive/diagnosis/access_survey.h"
+#include "coord/gap/access_survey.h"
 #include "coord/primitive/znode/znode_acl.h"
 
 #include <jansson.h>

@@ -1,6 +1,6 @@
 // links: lib
 /* Which ports count as exposed to other machines. tests/zookeeper/test_secured_ports.py checks the gaps on real nodes. */
-#include "coord/primitive/diagnosis/access_gap.h"
+#include "coord/gap/access_gap.h"
 #include "tests/unit/cmocka_all.h"
 
 static const struct access_facts without_access_control = {.anonymous_data = DATA_ALL,

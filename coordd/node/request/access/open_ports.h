@@ -1,8 +1,8 @@
-/* Reports this node's access gaps (coord/primitive/diagnosis/access_gap.h) as symptoms and in the log. */
-#ifndef COORDD_NODE_CLUSTER_OPEN_PORTS_H
-#define COORDD_NODE_CLUSTER_OPEN_PORTS_H
+/* Reports this node's access gaps (coord/gap/access_gap.h) as symptoms and in the log. */
+#ifndef COORDD_NODE_REQUEST_ACCESS_OPEN_PORTS_H
+#define COORDD_NODE_REQUEST_ACCESS_OPEN_PORTS_H
 
-#include "coord/primitive/diagnosis/access_survey.h"
+#include "coord/gap/access_survey.h"
 #include "coord/primitive/diagnosis/symptom.h"
 
 struct node;

@@ -1,5 +1,5 @@
 /* See access_survey.h. */
-#include "coord/primitive/diagnosis/access_survey.h"
+#include "coord/gap/access_survey.h"
 
 #include "coord/access/access.h"
 #include "coord/access/rule_set.h"

@@ -1,10 +1,10 @@
 /* Reads the facts for access_gap.h from the state. It searches the znodes' ACLs in steps of bounded cost, and only
  * while they can make a difference. */
-#ifndef COORDD_COORD_PRIMITIVE_DIAGNOSIS_ACCESS_SURVEY_H
-#define COORDD_COORD_PRIMITIVE_DIAGNOSIS_ACCESS_SURVEY_H
+#ifndef COORDD_COORD_GAP_ACCESS_SURVEY_H
+#define COORDD_COORD_GAP_ACCESS_SURVEY_H
 
 #include "base/buffer.h"
-#include "coord/primitive/diagnosis/access_gap.h"
+#include "coord/gap/access_gap.h"
 
 struct rows;
 

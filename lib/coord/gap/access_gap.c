@@ -1,5 +1,5 @@
 /* See access_gap.h. */
-#include "coord/primitive/diagnosis/access_gap.h"
+#include "coord/gap/access_gap.h"
 
 const char *const client_port_names[CLIENT_PORTS] = {"http", "etcd", "zookeeper"};
 static const unsigned served_data[CLIENT_PORTS] = {DATA_ALL, DATA_KEYS, DATA_ZNODES};

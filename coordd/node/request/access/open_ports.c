@@ -1,5 +1,5 @@
 /* See open_ports.h. */
-#include "coordd/node/cluster/open_ports.h"
+#include "coordd/node/request/access/open_ports.h"
 
 #include "coordd/node/context.h"
 #include "coordd/process/log.h"

@@ -1,6 +1,6 @@
 /* An access gap is a port that gives a client without credentials what another port or address protects. */
-#ifndef COORDD_COORD_PRIMITIVE_DIAGNOSIS_ACCESS_GAP_H
-#define COORDD_COORD_PRIMITIVE_DIAGNOSIS_ACCESS_GAP_H
+#ifndef COORDD_COORD_GAP_ACCESS_GAP_H
+#define COORDD_COORD_GAP_ACCESS_GAP_H
 
 #include "base/arena.h"
 
