@@ -53,7 +53,6 @@ void reload(const struct config *config, struct secret_set *admin_tokens, struct
         const char *admin = reload_admin(admin_tokens, api);
         const char *tls = !config->tls_cert ? "none" : api_tls_reload(api) ? "certificates" : "as before";
         bool peer_keys = peers_reload(node_peers(node), error, sizeof error);
-        peers_check_client_cas(node_peers(node), api_tls_current().context);
         if (peer_keys)
             LOG(INFO, "SIGHUP: reloaded", {"log_level", latest.log_level}, {"log_format", latest.log_format},
                 {"peer_keys", describe_peer_credentials(config)}, {"tls", tls}, {"admin_tokens", admin},
@@ -71,6 +70,6 @@ void reload_changed_files(struct secret_set *admin_tokens, struct node *node, st
 {
     if (secret_set_tick(admin_tokens, boottime_ms(), true)) publish_admin(admin_tokens, api);
     peers_watch_secrets(node_peers(node), boottime_ms(), node_shares_cluster_secret(node));
-    bool for_clients = api_tls_tick(api), for_peers = peers_watch_certificates(node_peers(node));
-    if (for_clients || for_peers) peers_check_client_cas(node_peers(node), api_tls_current().context);
+    api_tls_tick(api);
+    peers_watch_certificates(node_peers(node));
 }

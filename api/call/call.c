@@ -85,6 +85,13 @@ static void reveal_secret(struct call *call)
 
 /* --- to the node --- */
 
+bool client_connection_needs_check(const struct client_connection *connection, unsigned data)
+{
+    const struct node_view *view = dispatcher_view(connection->dispatcher);
+    return view->access_on ||
+           (connection->entrance.is_anonymous && view->withheld[connection->entrance.port] & data);
+}
+
 void call_identify(struct exchange *exchange, struct call *call, const struct request_info *info)
 {
     struct client_connection *connection = exchange->connection;
@@ -94,6 +101,7 @@ void call_identify(struct exchange *exchange, struct call *call, const struct re
     else
         call->request.caller = caller_of(info->authorization, info->certificate, dispatcher->shared->admin,
                                          &dispatcher->digests, &call->arena);
+    if (!info->certificate.size) call->request.entrance = connection->entrance;
     accounting_identify(exchange, call->request.caller);
     if (info->trace.size) call->request.trace_id = trace_id_of(info->trace, &call->arena);
     call->request.address = arena_copy(&call->arena, slice_text(connection->address_text));

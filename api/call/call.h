@@ -63,6 +63,7 @@ struct client_connection {
     uint64_t received_bytes;     /* request bodies that are not counted for a client yet */
     uint64_t owner;              /* the quota client that the connection counts against; 0: none */
     CHAIN(, exchange) exchanges; /* those that have passed call_prepare */
+    struct entrance entrance;    /* without regard to a client certificate */
     bool certificate_expired;    /* The client's certificate has expired, so no call is accepted. */
 };
 
@@ -159,6 +160,9 @@ static inline bool call_allows_page(const struct call *call)
 {
     return call->request.page && call->response.outcome == OUTCOME_OK;
 }
+
+/* Whether the node must check a client's right to a page that shows these kinds of data (coord/gap/access_gap.h). */
+bool client_connection_needs_check(const struct client_connection *connection, unsigned data);
 
 /* Sets call->request.caller. With access control, it also saves what the audit log needs to report a denial. */
 void call_identify(struct exchange *exchange, struct call *call, const struct request_info *info);

@@ -9,6 +9,7 @@
 #include "base/chain.h"
 #include "base/resource_ids.h"
 #include "coord/access/access.h"
+#include "coord/gap/access_gap.h"
 #include "coord/operation.h"
 
 #include <stdatomic.h>
@@ -22,6 +23,12 @@ enum patience {
     PATIENCE_DOUBT,  /* It also stays while the node cannot tell, because its client would not resume. */
 };
 
+/* Where a request has arrived. The zero value is trusted, as are a Unix socket and a client certificate. */
+struct entrance {
+    enum client_port port;
+    bool is_anonymous; /* The connection proves nothing about the client, so the port's access gap applies. */
+};
+
 /* What the client requested. It is constant after submission, and so is everything that it points to, so
  * both threads may read it. COMMAND, QUERY and STREAM mark the fields for only one kind of operation. */
 struct call_request {
@@ -31,8 +38,9 @@ struct call_request {
     /* COMMAND: a retry with the same idempotency key is not shown a grant, so an undelivered one is undone. */
     bool hides_replayed_grant;
     const struct caller *caller; /* who sent the request (coord/access/access.h) */
-    uint64_t arrived_ms;         /* the CLOCK_BOOTTIME at which the API thread read the request */
-    uint64_t wait_ms;            /* how long the call may wait for a grant or a change; 0: it does not wait */
+    struct entrance entrance;
+    uint64_t arrived_ms; /* the CLOCK_BOOTTIME at which the API thread read the request */
+    uint64_t wait_ms;    /* how long the call may wait for a grant or a change; 0: it does not wait */
     /* COMMAND: the size of a body above 64 KiB if the call does not wait, else 0. Other calls may overtake
      * a large one. */
     size_t large;

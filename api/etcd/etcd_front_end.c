@@ -273,6 +273,7 @@ const struct front_end etcd_front_end = {
     .certificates_expired = certificates_expired,
     .drain = drain,
     .close_thread = close_thread,
+    .port = PORT_ETCD,
     .open = open_connection,
     .input = input,
     .output = output,

@@ -65,7 +65,7 @@ static void receive_page(struct rpc *rpc, const void *message)
     const struct page_exchange *exchange = message;
     if (!exchange->page->metrics) {
         send_page(rpc);
-    } else if (!dispatcher_view(rpc_dispatcher(rpc))->metrics_protected) {
+    } else if (!client_connection_needs_check(rpc_connection(rpc), DATA_OTHER)) {
         send_metrics(rpc);
     } else {
         struct call *call = rpc_call_new(rpc, &operation_metrics_read);

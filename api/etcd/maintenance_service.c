@@ -28,7 +28,7 @@ static void send_status(struct rpc *rpc, const struct call *call, void *context)
         .raft_applied_index = applied,
         .errors = {.items = errors},
         .is_learner = view->role && (!strcmp(view->role, "learner") || !strcmp(view->role, "observer"))};
-    if (!view->metrics_protected || (caller && caller->all)) {
+    if (!view->access_on || (caller && !slice_is(caller->identity, ACCESS_ANONYMOUS))) {
         response.db_size = (int64_t)view->disk.state_bytes;
         response.db_size_quota = (int64_t)(view->disk.state_bytes + view->disk.free_bytes);
         response.db_size_in_use = (int64_t)(view->disk.state_bytes - view->disk.state_free_bytes);

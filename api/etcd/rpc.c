@@ -488,6 +488,7 @@ struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, struct rpc_counts *
     host->dispatcher = dispatcher;
     host->counts = counts;
     client_connection_open(&host->detached, dispatcher, &detached, 0);
+    host->detached.entrance = (struct entrance){PORT_ETCD, .is_anonymous = true};
     return host;
 }
 

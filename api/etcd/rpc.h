@@ -73,6 +73,7 @@ struct dispatcher *rpc_dispatcher(struct rpc *rpc);
 void rpc_set_token(struct rpc *rpc, struct slice token);
 /* Returns the number under which limits count the client's address. */
 uint64_t rpc_address(const struct rpc *rpc);
+const struct client_connection *rpc_connection(const struct rpc *rpc);
 /* Returns the size of the client's credentials, which each call may copy. */
 size_t rpc_credential_size(const struct rpc *rpc);
 /* The client's gRPC library, according to its user agent. */

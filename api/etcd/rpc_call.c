@@ -285,6 +285,11 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
     return call;
 }
 
+const struct client_connection *rpc_connection(const struct rpc *rpc)
+{
+    return rpc->admission.connection;
+}
+
 uint64_t rpc_address(const struct rpc *rpc)
 {
     return rpc->admission.connection->address;
@@ -381,6 +386,12 @@ static bool is_write_for_another_node(const struct rpc *rpc, const struct call *
            call->request.operation->kind != OPERATION_QUERY;
 }
 
+static bool has_gap(struct rpc *rpc)
+{
+    const struct node_view *view = dispatcher_view(rpc_dispatcher(rpc));
+    return view->withheld[PORT_ETCD] && !view->any_access_on && !rpc->info.certificate.size;
+}
+
 void rpc_fail_call(struct rpc *rpc, const struct call *call)
 {
     bool anonymous = !rpc->info.authorization.data && !rpc->info.certificate.size;
@@ -388,8 +399,12 @@ void rpc_fail_call(struct rpc *rpc, const struct call *call)
     if (rpc->finished) return;
     rpc->denied = unauthenticated || call->response.outcome == OUTCOME_FORBIDDEN;
     /* clientv3 repeats a request after etcd's own errors for a missing or invalid token. That is safe for a
-     * method whose `close` undoes its commands. */
-    if (unauthenticated && rpc->commands && !rpc->method->close)
+     * method whose `close` undoes its commands. No token helps against an access gap. */
+    if (unauthenticated && has_gap(rpc))
+        rpc_finish(rpc,
+                   (struct rpc_status){RPC_UNAUTHENTICATED, arena_printf(&rpc->arena, "coordd: %.*s",
+                                                                         SLICE_ARGS(call->response.detail))});
+    else if (unauthenticated && rpc->commands && !rpc->method->close)
         rpc_finish(rpc,
                    RPC_STATUS(UNAUTHENTICATED, "coordd: unauthenticated: the credential has expired or was "
                                                "revoked; the request may have been applied"));

@@ -145,5 +145,6 @@ const struct front_end http_front_end = {
     .alarm = on_alarm,
     .drain = drain,
     .close_thread = close_thread,
+    .port = PORT_HTTP,
     .open = flight_open,
 };

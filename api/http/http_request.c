@@ -300,8 +300,8 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     } else if (page && !page->vital && !page->console &&
                !request_admit(request, NULL, req->entity.len, &problem)) {
         refuse(loop, req, METRICS_PAGES, &problem);
-    } else if (page && (page->traffic ? loop_view(loop)->access_on
-                                      : page->metrics && loop_view(loop)->metrics_protected)) {
+    } else if (page && (page->traffic || page->metrics) &&
+               client_connection_needs_check(&connection->client, page->traffic ? DATA_ALL : DATA_OTHER)) {
         serve_protected_page(request, &head, page);
     } else if (page) {
         serve_page(loop, req, page, &head, path, NULL);

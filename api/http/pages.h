@@ -28,7 +28,7 @@ struct page {
     bool prefix;  /* It serves every path that starts with `path`. */
     bool open;    /* a health endpoint, which probes may request with any Host */
     bool vital;   /* It is served even when the limits reject other requests. */
-    bool metrics; /* A policy can protect it (coord/access/metrics_access.h). */
+    bool metrics; /* It needs `read` on /metrics (coord/access/metrics_access.h). */
     bool traffic; /* What it shows depends on the caller (struct traffic_viewer). */
     /* A part of the web console. Other sites may link to it, and it does not count against request quotas,
      * because a browser loads dozens of these files at once. */

@@ -70,7 +70,6 @@ static const struct figure each[] = {
 const struct figures_kind breaker_figures = {
     .primitive = BREAKER_CODE,
     .label = "breaker",
-    .private_names = true,
     .size = sizeof(struct breaker_gauges),
     .all_size = sizeof(struct breaker_totals),
     .shown = SHOWN,

@@ -11,7 +11,6 @@ struct busiest {
     struct map by_hash;
     size_t figures_size, max, count, hand; /* hand: where the last place was looked for */
     uint8_t *figures;
-    uint64_t last_serial;
 };
 
 struct busiest *busiest_new(size_t figures_size, size_t max)
@@ -75,7 +74,6 @@ void *busiest_use(struct busiest *busiest, struct slice name)
         found = place(busiest);
         memset(found, 0, busiest->figures_size);
         found->hash = hash;
-        found->serial = ++busiest->last_serial;
         found->size = (uint8_t)name.size;
         memcpy(found->name, name.data, name.size);
         map_put(&busiest->by_hash, hash, found);
@@ -83,12 +81,6 @@ void *busiest_use(struct busiest *busiest, struct slice name)
     found->lately++;
     found->fresh = false;
     return found;
-}
-
-void busiest_anonymize(struct busiest_name *copy)
-{
-    copy->size =
-        (uint8_t)snprintf((char *)copy->name, sizeof copy->name, "#%llu", (unsigned long long)copy->serial);
 }
 
 void busiest_forget(struct busiest *busiest, struct busiest_name *entry)

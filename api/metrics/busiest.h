@@ -15,7 +15,6 @@ struct busiest_name {
     uint32_t hash;
     uint8_t size;
     uint8_t name[255];
-    uint64_t serial; /* a sequence number, assigned when the name enters the table */
     uint64_t lately; /* the use count, halved each time that the eviction scan passes this entry */
     /* The caller sets the remaining fields. Entries rank by `trouble`, and then by `weight` plus `extent`. */
     uint64_t weight; /* the number of recent events */
@@ -42,9 +41,6 @@ bool busiest_outranks(const struct busiest_name *one, const struct busiest_name 
 /* Fills `figures` with pointers to at most `max` entries in order of descending rank, and returns their
  * number. Entries of equal rank keep their order in the table. */
 size_t busiest_shown(const struct busiest *busiest, void **figures, size_t max);
-
-/* Replaces the name in a copy of an entry with "#" and its serial number, which reveals nothing. */
-void busiest_anonymize(struct busiest_name *copy);
 
 /* Appends a Prometheus label value, quoted and escaped. */
 void label_value(struct slice value, struct buffer *out);

@@ -231,8 +231,6 @@ void figures_text(struct figures *figures, const struct node_view *view, uint64_
         for (size_t k = 0; k < count; k++) memcpy(each + k * kind->size, busiest[k], kind->size);
         memcpy(all, kept->all, kind->all_size);
         pthread_mutex_unlock(&kept->mutex);
-        if (kind->private_names && view->access_on && !view->metrics_protected)
-            for (size_t k = 0; k < count; k++) busiest_anonymize((void *)(each + k * kind->size));
         add_figures(&(struct text){view, time_ms, NULL, out}, kind->all, all, kind->all_size, 1);
         add_figures(&(struct text){view, time_ms, kind->label, out}, kind->each, each, kind->size, count);
         free(all);

@@ -61,7 +61,6 @@ struct figures_kept {
 struct figures_kind {
     uint8_t primitive;     /* the code of the primitive whose events are counted */
     const char *label;     /* the label that has the object's name */
-    bool private_names;    /* With access control on, the names are shown only if /metrics is protected. */
     size_t size, all_size; /* the sizes of the per-object and totals structs; 0 if absent */
     size_t shown;          /* how many objects to show, at most FIGURES_SHOWN_MAX */
     enum key_kind rows;    /* the rows whose keys name the objects */

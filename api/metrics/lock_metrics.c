@@ -81,7 +81,6 @@ static const struct figure each[] = {
 const struct figures_kind lock_figures = {
     .primitive = LOCK_CODE,
     .label = "lock",
-    .private_names = true,
     .size = sizeof(struct lock_counts),
     .all_size = sizeof(struct locks),
     .shown = 20,

@@ -240,9 +240,6 @@ static void node_gauges(struct buffer *out, const struct node_view *view)
     one(out, "ready", "gauge", "1 if this node can serve linearizable requests; otherwise 0.", view->ready);
     one(out, "storage_full", "gauge", "1 if the disk or the memory map of the state is full; otherwise 0.",
         view->storage_full);
-    one(out, "open_access", "gauge",
-        "1 if access control is off and this node listens on an address other than loopback; otherwise 0.",
-        view->open);
     roles(out, view);
     one(out, "cluster_voters", "gauge", "Voting members of the cluster.", view->voters);
     one(out, "cluster_voters_connected", "gauge",

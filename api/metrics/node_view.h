@@ -5,6 +5,7 @@
 
 #include "api/metrics/disk.h"
 #include "api/metrics/problems.h"
+#include "coord/gap/access_gap.h"
 
 struct reason_count {
     const char *reason; /* NULL if this slot is unused */
@@ -40,11 +41,11 @@ struct node_view {
     bool ready;                                      /* The node can serve linearizable requests. */
     const char *unavailable; /* If a fault of this node alone makes it unready, a static description of it. */
     bool storage_full;
-    bool open;      /* Any client on the network may do everything. */
     bool access_on; /* Credentials are checked. */
     /* Credentials are checked on at least one port. */
     bool any_access_on;
-    bool metrics_protected;
+    unsigned
+        withheld[CLIENT_PORTS]; /* the kinds of data that each port denies to clients without credentials */
     struct node_disk disk;
     struct node_problems problems;
     int64_t clock_ahead_ms;        /* how far this node's wall clock is ahead of the cluster's */

@@ -2,19 +2,6 @@
 
 #include "api/metrics/figures.h"
 
-static void access_gaps_text(const struct access_gap *gaps, struct buffer *out)
-{
-    figure_head(out, "access_gap", "gauge",
-                "1 if a port of this node gives clients without credentials what another port protects. The "
-                "labels then name that port, and the setting that closes the gap.");
-    for (size_t port = 0; port < CLIENT_PORTS; port++) {
-        bool open = gaps[port].protection != PROTECTION_NONE;
-        buffer_printf(out, "coordd_access_gap{port=\"%s\",protected=\"%s\",setting=\"%s\"} %d\n",
-                      client_port_names[port], open ? client_port_names[gaps[port].protected_port] : "none",
-                      open ? gaps[port].setting : "none", open);
-    }
-}
-
 void problems_text(const struct node_problems *problems, struct buffer *out)
 {
     const struct {
@@ -34,7 +21,6 @@ void problems_text(const struct node_problems *problems, struct buffer *out)
     for (size_t code = 0; code < FINDING_CODES; code++)
         buffer_printf(out, "coordd_problems{code=\"%s\",severity=\"%s\"} %llu\n", finding_kinds[code].code,
                       finding_kinds[code].severity, (unsigned long long)problems->counts[code]);
-    access_gaps_text(problems->access_gaps, out);
     for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++) {
         figure_head(out, gauges[i].name, "gauge", gauges[i].help);
         buffer_printf(out, "coordd_%s %llu\n", gauges[i].name, gauges[i].value);

@@ -3,12 +3,10 @@
 #define COORDD_API_METRICS_PROBLEMS_H
 
 #include "base/buffer.h"
-#include "coord/gap/access_gap.h"
 #include "coord/primitive/diagnosis/findings.h"
 
 struct node_problems {
     uint64_t counts[FINDING_CODES];
-    struct access_gap access_gaps[CLIENT_PORTS];
     uint64_t oldest_ready_ms, dead_tasks; /* These cover all queues. */
     uint64_t last_backup_ms;              /* Unix time, or 0. */
 };

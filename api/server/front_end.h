@@ -7,8 +7,9 @@
 
 struct front_end {
     const struct protocol *protocol; /* Its `address` is connection_address. */
-    size_t connection_size;          /* of its struct, which starts with a struct connection and is zeroed */
-    size_t extra_bytes;              /* the memory that a connection needs in addition to CONNECTION_BYTES */
+    enum client_port port;
+    size_t connection_size; /* of its struct, which starts with a struct connection and is zeroed */
+    size_t extra_bytes;     /* the memory that a connection needs in addition to CONNECTION_BYTES */
     const char *alpn;  /* the protocols that TLS may select, each after a byte with its length; NULL: any */
     bool unix_sockets; /* It has its own timeout for writes, so it can listen on Unix sockets. */
 

@@ -138,6 +138,7 @@ static void open_connection(const struct listener *listener, h2o_socket_t *socke
     connection->own_bytes = CONNECTION_BYTES + front_end->extra_bytes;
     if (listener->secure) connection->own_bytes += CONNECTION_TLS_BYTES;
     client_connection_open(&connection->client, &loop->dispatcher, front_end->protocol, address_of(socket));
+    connection->client.entrance = (struct entrance){front_end->port, .is_anonymous = !listener->local};
     take_in(connection);
     crowd_add(connection, listener->secure);
     count_connections(loop);

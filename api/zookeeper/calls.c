@@ -2,6 +2,7 @@
 #include "api/zookeeper/port.h"
 
 #include "base/resource.h"
+#include "coord/access/metrics_access.h"
 #include "coord/codec/record_bounds.h"
 
 struct call *zk_call_new(const struct operation *operation, const void *args)
@@ -31,6 +32,8 @@ void zk_call_submit(struct exchange *exchange, struct client_connection *connect
     struct exchange admission;
     exchange_open(&admission, connection);
     if (!call->request.caller) call_identify(&admission, call, info);
+    if (operation != &operation_metrics_read)
+        call->request.entrance.is_anonymous = false; /* See zk_port_is_closed. */
     bool admitted = call_is_vital(operation) ||
                     exchange_admit(&admission, call->request.caller, info->body_size, &problem) == QUOTA_OK;
     exchange_open_part(exchange, &admission, protocol);

@@ -30,9 +30,14 @@ struct slice zk_identity_sasl_name(const struct zk_identity *identity)
     return (struct slice){0};
 }
 
+bool zk_port_is_closed(void)
+{
+    return dispatcher_view(&zk_thread.loop->dispatcher)->withheld[PORT_ZOOKEEPER] != 0;
+}
+
 bool zk_identity_is_missing(const struct zk_identity *identity)
 {
-    return zk_thread.port->options.require_auth && !identity->verified;
+    return !identity->verified && (zk_thread.port->options.require_auth || zk_port_is_closed());
 }
 
 bool zk_port_is_secured(void)

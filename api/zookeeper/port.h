@@ -176,6 +176,9 @@ struct slice zk_identity_sasl_name(const struct zk_identity *identity);
 bool zk_identity_is_missing(const struct zk_identity *identity);
 /* Whether the operator requires authentication or has turned on access control. */
 bool zk_port_is_secured(void);
+/* Whether the port has an access gap (coord/gap/README.md). A session opens before its client authenticates, so the
+ * port closes the gap itself, by acting as it does with --zookeeper-require-auth. */
+bool zk_port_is_closed(void);
 /* Serves a run of the kind ZK_RUN_AUTHENTICATION. */
 void zk_identity_authenticate(struct zk_client *client);
 

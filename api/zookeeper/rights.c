@@ -72,6 +72,7 @@ static bool policies_allow(const struct zk_identity *identity, struct slice path
 bool zk_rights_allow(struct zk_order *order, const struct zk_change *change)
 {
     const struct zk_identity *identity = &CONTAINER_OF(order, struct zk_client, order)->identity;
+    if (zk_identity_is_missing(identity)) return false;
     if (!identity->reads_all && !policies_allow(identity, change->path)) return false;
     return !change->acl.size || identity->is_admin ||
            znode_acl_allows(change->acl, zk_identity_ids(identity), ZNODE_MAY_READ);

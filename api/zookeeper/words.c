@@ -1,6 +1,7 @@
 /* The four-letter words, with which monitoring asks for a page of text in place of opening a session. */
 #include "api/zookeeper/port.h"
 
+#include "coord/access/metrics_access.h"
 #include "coord/primitive/znode/znode_transfer.h"
 
 #include <inttypes.h>
@@ -20,7 +21,7 @@ struct zk_word {
     const char *letters;
     void (*write)(const struct page *page);
     bool needs_service; /* It reports when the node does not serve clients. */
-    bool is_public;     /* It is answered even if the metrics need a credential. */
+    bool lists_clients; /* It needs the same right as /metrics. */
 };
 
 static uint64_t total(enum zk_count count)
@@ -158,10 +159,14 @@ static void write_envi(const struct page *page)
 }
 
 static const struct zk_word words[] = {
-    {"ruok", write_ruok, .is_public = true},     {"isro", write_isro, .is_public = true},
-    {"envi", write_envi, .is_public = true},     {"conf", write_conf, .needs_service = true},
-    {"srvr", write_srvr, .needs_service = true}, {"stat", write_stat, .needs_service = true},
-    {"mntr", write_mntr, .needs_service = true}, {"cons", write_cons, .needs_service = true},
+    {"ruok", write_ruok, .needs_service = false},
+    {"isro", write_isro, .needs_service = false},
+    {"envi", write_envi, .needs_service = false},
+    {"conf", write_conf, .needs_service = true},
+    {"srvr", write_srvr, .needs_service = true},
+    {"stat", write_stat, .needs_service = true},
+    {"mntr", write_mntr, .needs_service = true},
+    {"cons", write_cons, .needs_service = true, .lists_clients = true},
     {"wchs", write_wchs, .needs_service = true},
 };
 
@@ -195,26 +200,64 @@ static void count_failed(struct exchange *exchange, const struct problem *proble
     answer(CONTAINER_OF(exchange, struct zk_client, work), NULL);
 }
 
-bool zk_word_begin(struct zk_client *client, struct slice letters)
+static void run_word(struct zk_client *client)
 {
     static const struct protocol protocol = {
         .encode_response = zk_call_no_encoding, .send_response = counted, .send_error = count_failed};
-    const struct node_view *view = dispatcher_view(&zk_thread.loop->dispatcher);
-    for (size_t i = 0; i < letters.size; i++)
-        if (letters.data[i] < 'a' || letters.data[i] > 'z') return false;
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (slice_is(letters, words[i].letters)) client->word = &words[i];
-    client->phase = ZK_ANSWERING_WORD;
-    if (!client->word || (view->access_on && view->metrics_protected && !client->word->is_public)) {
-        buffer_printf(&client->order.output.buffer,
-                      "%.*s is not executed because it is not in the whitelist.\n", SLICE_ARGS(letters));
-        end_page(client);
-    } else if (client->word->needs_service && view->ready) {
+    if (client->word->needs_service && dispatcher_view(&zk_thread.loop->dispatcher)->ready) {
         struct call *call = zk_call_new(operation_by_name(SLICE("znode.totals")), NULL);
         call->request.stale = true;
         zk_call_submit_own(&client->work, &protocol, call);
     } else {
         answer(client, NULL);
     }
+}
+
+static void reject_word(struct zk_client *client, struct slice letters)
+{
+    buffer_printf(&client->order.output.buffer, "%.*s is not executed because it is not in the whitelist.\n",
+                  SLICE_ARGS(letters));
+    end_page(client);
+}
+
+static void permitted(struct exchange *exchange, struct call *call)
+{
+    if (zk_call_succeeded(exchange, call)) run_word(CONTAINER_OF(exchange, struct zk_client, work));
+}
+
+static void denied(struct exchange *exchange, const struct problem *problem)
+{
+    struct zk_client *client = CONTAINER_OF(exchange, struct zk_client, work);
+    exchange_close(exchange);
+    if (problem->outcome == OUTCOME_UNAUTHENTICATED || problem->outcome == OUTCOME_FORBIDDEN)
+        reject_word(client, slice_text(client->word->letters));
+    else
+        answer(client, NULL);
+}
+
+static void check_right(struct zk_client *client)
+{
+    static const struct protocol protocol = {
+        .encode_response = zk_call_no_encoding, .send_response = permitted, .send_error = denied};
+    struct request_info info = zk_call_info(client);
+    struct call *call = zk_call_new(&operation_metrics_read, NULL);
+    call->request.stale = true;
+    zk_call_submit(&client->work, &client->connection.client, &protocol, call, &info);
+}
+
+bool zk_word_begin(struct zk_client *client, struct slice letters)
+{
+    for (size_t i = 0; i < letters.size; i++)
+        if (letters.data[i] < 'a' || letters.data[i] > 'z') return false;
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (slice_is(letters, words[i].letters)) client->word = &words[i];
+    client->phase = ZK_ANSWERING_WORD;
+    if (!client->word)
+        reject_word(client, letters);
+    else if (client->word->lists_clients &&
+             client_connection_needs_check(&client->connection.client, DATA_OTHER))
+        check_right(client);
+    else
+        run_word(client);
     return true;
 }

@@ -141,7 +141,7 @@ size_t check_distance(const char *a, const char *b)
 
 bool check_open(const char *listens)
 {
-    static const char *const local_prefixes[] = {"unix:", "127.", "localhost:", "[::1]:"};
+    static const char *const local_prefixes[] = {"unix:", "localhost:", "[::1]:"};
     bool open = false;
     for (const char *at = listens; at && *at && !open; at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL) {
         at += strspn(at, " ");
@@ -149,6 +149,8 @@ bool check_open(const char *listens)
         open = true;
         for (size_t i = 0; i < sizeof local_prefixes / sizeof *local_prefixes; i++)
             open &= strncmp(at, local_prefixes[i], strlen(local_prefixes[i])) != 0;
+        open &= strncmp(at, "127.", 4) != 0 ||
+                at[strspn(at, "0123456789.")] != ':'; /* A name can begin so too. */
     }
     return open;
 }

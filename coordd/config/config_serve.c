@@ -161,8 +161,15 @@ static bool check_peer_port(const struct config *config, char *error, size_t err
     if (config->advertise_peer && strlen(config->advertise_peer) >= RAFT_ADDRESS_SIZE)
         return REJECT("--advertise-peer is too long; the maximum is %d bytes", RAFT_ADDRESS_SIZE - 1);
     int files = (config->peer_cert != NULL) + (config->peer_key != NULL) + (config->peer_ca != NULL);
-    if (files == 0 || files == 3) return true;
-    return REJECT("peer TLS needs --peer-cert, --peer-key and --peer-ca; set all three");
+    if (files != 0 && files != 3)
+        return REJECT("peer TLS needs --peer-cert, --peer-key and --peer-ca; set all three");
+    bool has_peer_port = listen || config->initial_cluster || config->join;
+    if (has_peer_port && config->admin_token_file && !files && !config->cluster_secret_file)
+        return REJECT(
+            "--admin-token-file needs a protected peer port, because any local user could join the cluster "
+            "and read all data; give all nodes a --cluster-secret-file (head -c 32 /dev/urandom | base64 "
+            "> FILE) or certificates (--peer-cert, --peer-key, --peer-ca)");
+    return true;
 }
 
 static bool is_label(struct slice text)

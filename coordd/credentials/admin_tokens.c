@@ -1,8 +1,9 @@
 #include "coordd/credentials/admin_tokens.h"
 
-bool admin_tokens_open(struct secret_set *tokens, const struct config *config)
+bool admin_tokens_open(struct secret_set *tokens, const struct config *config, bool allows_short)
 {
     *tokens = (struct secret_set){.kind = SECRET_ADMIN_TOKEN,
+                                  .allows_short = allows_short,
                                   .watch.paths = {config->admin_token_file, config->second_admin_token_file}};
     return secret_set_read(tokens);
 }

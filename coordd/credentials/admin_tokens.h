@@ -7,7 +7,7 @@
 #include "coordd/credentials/secret_set.h"
 
 /* Returns false with one line for the operator in tokens->watch.error. */
-bool admin_tokens_open(struct secret_set *tokens, const struct config *config);
+bool admin_tokens_open(struct secret_set *tokens, const struct config *config, bool allows_short);
 /* Fills `list` with slices that point into `tokens`. A replaced token is left out if the files hold two others. */
 void admin_tokens_list(const struct secret_set *tokens, struct slice list[ADMIN_TOKENS_MAX]);
 

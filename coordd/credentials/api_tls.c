@@ -2,6 +2,7 @@
 
 #include "api/call/certificate.h"
 #include "coordd/credentials/certificates.h"
+#include "coordd/credentials/separate_cas.h"
 #include "coordd/process/clock.h"
 #include "coordd/credentials/file_watch.h"
 #include "coordd/process/log.h"
@@ -66,6 +67,10 @@ static bool read_files(char *error, size_t error_size)
     SSL_CTX *context =
         certificates_read(TLS1_2_VERSION, &state.files, state.current.context, error, error_size);
     if (!context) return false;
+    if (!separate_cas_admit(CA_OF_CLIENTS, context, error, error_size)) {
+        SSL_CTX_free(context);
+        return false;
+    }
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     /* Makes SSL_read return after each TLS record that carries no application data, instead of reading on. */
@@ -94,6 +99,7 @@ bool api_tls_open(const struct config *config, char *error, size_t error_size)
 
 void api_tls_close(void)
 {
+    separate_cas_admit(CA_OF_CLIENTS, NULL, NULL, 0);
     SSL_CTX_free(state.current.context);
     state.current = (struct api_tls){0};
 }
@@ -144,18 +150,16 @@ static void log_tls_errors(struct api *api, uint64_t now_ms)
     logged_ms = now_ms;
 }
 
-bool api_tls_tick(struct api *api)
+void api_tls_tick(struct api *api)
 {
     uint64_t now_ms = boottime_ms();
     log_tls_errors(api, now_ms);
-    if (!state.current.context) return false;
-    bool reloaded = file_watch_poll(&state.watch) && api_tls_reload(api);
-    if (reloaded)
+    if (!state.current.context) return;
+    if (file_watch_poll(&state.watch) && api_tls_reload(api))
         LOG(INFO, "reloaded the certificate for clients because its files changed",
             {"file", state.files.cert.path});
     if (!state.warned_ms || now_ms >= state.warned_ms + DAY_MS) {
         state.warned_ms = now_ms;
         certificates_warn("clients", state.files.cert.path, state.current.ends_ms);
     }
-    return reloaded;
 }

@@ -18,7 +18,7 @@ bool api_tls_reload(struct api *api);
 /* Returns why the last reload failed, or "". */
 const char *api_tls_error(void);
 /* Call this about once a second. It reloads changed files, warns before the certificate expires, and logs
- * failed handshakes. Returns true if it has reloaded the files. */
-bool api_tls_tick(struct api *api);
+ * failed handshakes. */
+void api_tls_tick(struct api *api);
 
 #endif

@@ -162,6 +162,7 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
                 deferred_work_took(node, ended_us / 1000 - began_us / 1000);
             proposals_measured(node, command.origin, command.request, ended_us - began_us);
             drop_excess_result(&apply, &command);
+            open_ports_applied(node, &apply);
             notify_modules(node, &apply, &command);
             watches_expire(node->watches, time_ms);
             watches_applied(node->watches, &node->arena, entry->index, apply.events.first,

@@ -16,6 +16,7 @@ static bool open_empty(struct node *node, char *error, size_t error_size)
     if (node->cluster.addresses.has_peer_setting)
         return bootstrap_open(node, START_JOIN, NULL, error, error_size);
     if (!startup_allows_peers(node, error, error_size)) return false;
+    if (!open_ports_allow_start(node, error, error_size)) return node_misconfigured(node);
     return node->settings.stays_alone || startup_clock_is_set(NULL)
                ? startup_enter(node, NULL, NULL, error, error_size)
                : bootstrap_open(node, START_ALONE, NULL, error, error_size);
@@ -77,6 +78,7 @@ void node_close(struct node *node)
     reads_free(node);
     suspension_free(node);
     jwt_callers_free(node);
+    open_ports_free(node);
     health_free(node);
     arena_free(&node->arena);
     arena_free(&node->turn);

@@ -93,14 +93,14 @@ void view_publish(struct node *node)
     view->state_rows_dirty = state_dirty(node->contents.state);
     update_accounts(node);
     set_full_members(node, view);
-    view->open = node->settings.open && !node->request.authorization.on;
     view->access_on = node->request.authorization.on;
     view->any_access_on = view->access_on || node->request.authorization.on_for_etcd;
-    view->metrics_protected = node->request.authorization.metrics_protected;
     view->turn_ms = node->now_ms;
     view->clock_off_entries_ms = (uint64_t)node->time.clock.ahead_ms + wall_time_ahead_ms(node->rows);
     view->certificate_ends_ms = peers_certificate_ends_ms(node->peers);
     if (node->rows) health_tick(node);
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++)
+        view->withheld[port] = node->request.open_ports.gaps[port].withheld;
     view->figures = node->settings.figures;
     if (view->figures && node->rows)
         figures_look(view->figures, node->rows, node->now_ms, node_read_time_ms(node));

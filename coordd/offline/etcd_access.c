@@ -128,8 +128,8 @@ bool etcd_snapshot_import_access(struct etcd_snapshot *snapshot, struct rows *ro
         buffer_add_text(&snapshot->access, "The snapshot has no users or roles.\n");
     if (access_is_on_for_etcd(rows))
         buffer_add_text(&snapshot->access,
-                        "warning: etcd required authentication, and so does the etcd port. The native API "
-                        "accepts every client unless you start coordd with --admin-token-file.\n");
+                        "etcd required authentication, and so does the etcd port. The native API serves keys "
+                        "and backups only to clients with credentials, or on a Unix socket.\n");
     else if (import.users)
         buffer_add_text(&snapshot->access,
                         "warning: etcd had authentication disabled, so its users protect nothing. All ports "

@@ -86,21 +86,14 @@ static void report(const struct restore *restore, const struct config *config)
         offline_print_notes(restore->contents.state, restore->file.last, restore->user, false);
 }
 
-/* An admin token turns access control on at the start. The import from etcd has its own warning about users. */
 static void report_access_gaps(struct restore *restore, const struct config *config)
 {
-    struct access_survey survey = {0};
+    struct access_survey survey = {.assumes_access_control = config->admin_token_file != NULL};
     struct access_facts facts = {.settings = config_ports(config)};
-    while (!access_survey_step(&survey, state_rows(restore->contents.state), &facts)) {
-    }
+    const char *refusal =
+        access_survey_refusal(&survey, state_rows(restore->contents.state), &facts, &restore->arena);
+    if (refusal) printf("warning: with these settings, the node will refuse to start: %s\n", refusal);
     access_survey_free(&survey);
-    if (config->admin_token_file && !facts.access_control) return;
-    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
-        struct access_gap gap = access_gap_find(&facts, port);
-        if (!gap.protection || (restore->is_etcd && gap.protection == PROTECTION_ETCD_USERS)) continue;
-        struct slice detail = access_gap_describe(&gap, &restore->arena);
-        printf("warning: with these settings, the node %.*s\n", SLICE_ARGS(detail));
-    }
 }
 
 static bool run(struct restore *restore, const struct config *config)

@@ -70,12 +70,6 @@ bool peer_tls_peer_is_server(const SSL *connection)
     return certificate && certificate_allows(certificate, X509_PURPOSE_SSL_SERVER);
 }
 
-char *peer_tls_client_name(const SSL *connection)
-{
-    const X509 *certificate = SSL_get0_peer_certificate(connection);
-    return certificate ? certificate_name(certificate) : NULL;
-}
-
 bool peer_tls_names(SSL *connection, const char *name)
 {
     X509 *certificate = SSL_get0_peer_certificate(connection);

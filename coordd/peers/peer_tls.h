@@ -28,8 +28,6 @@ void peer_tls_warn(const struct peer_tls *tls, const char *name, const char *cer
 
 /* Whether the other side's certificate allows serverAuth. */
 bool peer_tls_peer_is_server(const SSL *connection);
-/* The name that the other side's certificate would have on the client port, or NULL. The caller frees it. */
-char *peer_tls_client_name(const SSL *connection);
 /* Returns true if the other side's certificate is valid and has exactly `name` among its DNS names. The
  * common name and wildcards do not count. */
 bool peer_tls_names(SSL *connection, const char *name);

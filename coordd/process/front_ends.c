@@ -7,7 +7,6 @@
 #include "api/zookeeper/zookeeper_front_end.h"
 #include "base/failure.h"
 #include "base/resource.h"
-#include "coordd/config/config_check.h"
 #include "coordd/process/log.h"
 
 static void report_zookeeper_client(const char *address, const char *why)
@@ -53,14 +52,6 @@ struct api_ports front_ends(const struct config *config)
         {&etcd_front_end, config->etcd_listen, &etcd},
         {&zookeeper_front_end, config->zookeeper_listen, &zookeeper},
     }};
-}
-
-const struct front_end *front_ends_reachable(const struct config *config)
-{
-    struct api_ports ports = front_ends(config);
-    const struct api_port *port = ports.list;
-    while (port->front_end && !check_open(port->listen)) port++;
-    return port->front_end;
 }
 
 bool front_ends_can_listen(const struct config *config, char *error, size_t error_size)

@@ -10,8 +10,6 @@ bool front_ends_open(const struct config *config, char *error, size_t error_size
 void front_ends_close(void);
 
 struct api_ports front_ends(const struct config *config);
-/* Returns the first front end to which clients on other machines may be able to connect, or NULL. */
-const struct front_end *front_ends_reachable(const struct config *config);
 /* Like api_ports_are_free, for the addresses of all front ends. */
 bool front_ends_can_listen(const struct config *config, char *error, size_t error_size);
 

@@ -148,7 +148,7 @@ int sandbox_command(int argc, char **argv)
     if (argc == 1 && strcmp(argv[0], "--help") == 0) return fputs(help, stdout) < 0;
     if (!read_config(&config, argc, argv, error, sizeof error)) return serving_refuse(&config, error);
     log_configure(config.log_level, config.log_format);
-    if (!admin_tokens_open(&admin, &config)) return serving_refuse(&config, admin.watch.error);
+    if (!admin_tokens_open(&admin, &config, true)) return serving_refuse(&config, admin.watch.error);
     bool opened = lmdb_version_check(error, sizeof error) && api_tls_open(&config, error, sizeof error) &&
                   front_ends_open(&config, error, sizeof error);
     if (!opened) LOG(ERROR, "refused to start", {"why", error});

@@ -31,6 +31,7 @@ struct reader {
     struct caller caller;
     struct arena arena;
     const struct identity *identity; /* NULL if access control is off */
+    const struct access_gap *gap;    /* NULL if the caller has a verified credential */
 };
 /* Returns the caller, or an unknown one if it used an admin token that has been removed since. */
 const struct caller *watch_caller(const struct watches *watches, const struct caller *caller);

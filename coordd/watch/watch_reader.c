@@ -1,6 +1,7 @@
 /* Decides which events a stream may see. All streams with the same credential share one reader. */
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "coord/gap/gap_denial.h"
 #include "coord/wall_time.h"
 #include "coord/issuer/issuer.h"
 #include "coordd/watch/discovery.h"
@@ -47,12 +48,13 @@ static void identify(struct watches *watches, struct reader *reader)
     apply_begin(&apply, view->rows, &reader->arena, view->applied, view->term, view->time_ms);
     apply.caller = watch_caller(watches, &reader->caller);
     reader->identity = access_applies(view->rows, &reader->caller) ? access_identity(&apply) : NULL;
+    reader->gap = gap_of_caller(view->rows, &reader->caller);
     note_expiry(watches, reader);
 }
 
 static bool is_same(const struct caller *a, const struct caller *b)
 {
-    return a->kind == b->kind && a->stored == b->stored && a->via_etcd == b->via_etcd &&
+    return a->kind == b->kind && a->stored == b->stored && a->via_etcd == b->via_etcd && a->gap == b->gap &&
            slice_equal(a->key, b->key);
 }
 
@@ -73,6 +75,7 @@ struct reader *reader_of(struct watches *watches, const struct caller *caller)
     reader->caller = (struct caller){.kind = caller->kind,
                                      .key = slice_of(key, caller->key.size),
                                      .via_etcd = caller->via_etcd,
+                                     .gap = caller->gap,
                                      .stored = caller->stored};
     reader->hash = hash;
     reader->next = first;
@@ -97,6 +100,7 @@ void reader_drop(struct watches *watches, struct reader *reader)
 
 bool reader_sees(const struct reader *reader, struct slice path)
 {
+    if (reader && gap_hides(reader->gap, path)) return false;
     return !reader || !reader->identity || identity_may(reader->identity, MAY_READ, path, false);
 }
 
@@ -104,6 +108,7 @@ static bool has_lost_permission(const struct watcher *watcher)
 {
     const struct identity *identity = watcher->topic->reader->identity;
     const struct topic *topic = watcher->topic;
+    if (gap_hides(topic->reader->gap, topic->path)) return true;
     if (!identity) return false;
     if (watcher->subscriptions) return identity->unknown || !discovery_is_permitted(watcher);
     if (watcher->held) return !identity_may(identity, MAY_USE, topic->path, false);
@@ -122,12 +127,12 @@ static void end_streams_if(struct watches *watches, bool (*ends)(const struct wa
     for (size_t i = 0; i < WATCH_SLOTS; i++)
         CHAIN_EACH (watcher, &watches->slots[i], of_slot) {
             if (!ends(watcher)) continue;
-            struct chunk *chunk =
-                watch_control("end", watches->view.applied, false,
-                              has_lost_jwt(watcher) ? watcher->topic->reader->identity->refusal
-                                                    : "the caller may no longer read these objects, because "
-                                                      "its access token or a policy has changed",
-                              watcher->form);
+            struct chunk *chunk = watch_control(
+                "end", watches->view.applied, false,
+                has_lost_jwt(watcher) ? watcher->topic->reader->identity->refusal
+                                      : "the caller may no longer read these objects, because "
+                                        "its access token, a policy or their protection has changed",
+                watcher->form);
             watcher_end(watches, watcher, chunk);
             chunk_release(chunk);
         }

@@ -89,6 +89,7 @@ struct apply {
     const struct operation_item *requested; /* The command that the caller was authorized to run. */
     const struct ended_wait *ended_waits;   /* The waits that this entry has ended (access_later.c). */
     bool rights_changed;                    /* Output: the entry changed the rights of some identity. */
+    bool saved_acl;                         /* Output: the entry wrote a znode that has an ACL. */
     bool checked;                           /* Access control is on, and the caller was authorized. */
     bool restricted;                        /* The caller was checked and does not have all rights. */
     struct slice listed;      /* For a restricted caller, the path prefix of the list being built. */

@@ -222,10 +222,3 @@ def test_it_stays_on_until_it_is_turned_off(own_node, tmp_path):
     node.start()
     assert ask(node, ADMIN, "DELETE", "/v1/auth")[0] == 204
     assert node.request("GET", "/v1/locks")[0] == 200
-
-
-def test_an_open_node_says_so(own_node):
-    node = own_node("--listen", "0.0.0.0:0")
-    until(lambda: "has full access" in node.log_text(), "the log says so")
-    assert "\ncoordd_open_access 1\n" in node.request("GET", "/metrics")[2]
-    assert node.request("GET", "/v1/cluster")[2]["access_control"] is False

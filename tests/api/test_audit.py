@@ -140,18 +140,16 @@ def test_control_characters_do_not_reach_a_terminal(own_node, log_format):
         assert "\x9b" not in text and "\\u009b2J\xa0" in text
 
 
-def test_a_policy_protects_the_metrics(secured):
+def test_access_control_protects_the_metrics(secured):
     def metrics(token):
         status, _, text = ask(secured, token, "GET", "/metrics")
         return status, status == 200 and "ann@example.org" in text
 
     assert ask(secured, ADMIN, "POST", "/v1/locks/ann@example.org/acquire?ttl=1h")[0] == 201
     reader, team = create_token(secured, "reader", "*", "read"), create_token(secured, "team", "/kv/*", "read")
-    assert metrics(None) == metrics("a-token-for-a-proxy") == (200, False)
-    assert '\ncoordd_lock_acquired_total{lock="#1"} 1\n' in ask(secured, None, "GET", "/metrics")[2]
+    assert metrics(None) == metrics("a-token-for-a-proxy") == (401, False)
 
     scraper = create_token(secured, "scraper", "/metrics", "read")
-    until(lambda: metrics(None)[0] == 401, "the metrics are protected")
     assert metrics(scraper) == metrics(reader) == metrics(ADMIN) == (200, True)
     assert metrics(team)[0] == 403
     assert [ask(secured, token, "GET", "/v1/stats")[0] for token in (None, team, scraper)] == [401, 403, 200]
@@ -161,8 +159,8 @@ def test_a_policy_protects_the_metrics(secured):
     assert secured.stop() == 0
     secured.start()
     assert (metrics(None)[0], metrics(scraper)[0]) == (401, 200)
-    assert ask(secured, ADMIN, "DELETE", "/v1/auth/policies/scraper")[0] == 204
-    until(lambda: metrics(None)[0] == 200, "the metrics are open again")
+    assert ask(secured, ADMIN, "PUT", "/v1/auth/policies/anonymous", {"rules": [{"path": "/metric*", "may": ["read"]}]})[0] == 200
+    assert metrics(None) == (200, True)
 
 
 def test_restore_and_recover_report_access_control(secured, tmp_path):

@@ -34,7 +34,8 @@ class Drill:
         peers = ",".join(f"n{number}=10.0.0.{number}:7401" for number in MEMBERS)
         for number in MEMBERS:
             machines.run(f"printf '%s\\n' 'name = n{number}' 'listen = 10.0.0.{number}:7400' 'initial-cluster = {peers}' "
-                         f"'peer-listen = 10.0.0.{number}:7401' >machines/10.0.0.{number}/etc/coordd.conf")
+                         f"'peer-listen = 10.0.0.{number}:7401' 'accept-access-gap = http' "
+                         f">machines/10.0.0.{number}/etc/coordd.conf")
 
     def install(self, number: int, fault: str | None) -> None:
         program = self.machines.machine(number) / "program"

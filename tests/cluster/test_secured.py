@@ -20,7 +20,7 @@ def call_by_name(machines, ca="secrets", token="secrets"):
 
 def assert_no_certificate_warnings(machines):
     logs = "".join((machines.machine(number) / "log").read_text() for number in (1, 2, 3))
-    assert "may be able to join" not in logs and "will reject" not in logs and "does not trust" not in logs
+    assert "will reject" not in logs and "does not trust" not in logs
 
 
 def test_the_page_secures_a_cluster(tmp_path):

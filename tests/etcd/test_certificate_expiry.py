@@ -91,7 +91,7 @@ def test_an_mcp_batch_ends_with_401_after_its_current_call(tmp_path):
                "params": {"name": "kv_put", "arguments": {"key": name, "value": "1"}}} for name in "ab"]
     alice_key = authority.certificate("alice")[1]
     with EtcdNode(tmp_path, "--listen", "127.0.0.1:0,http://127.0.0.1:0", "--tls-cert", str(certificate), "--tls-key", str(key),
-                  "--tls-client-ca", str(authority.ca),
+                  "--tls-client-ca", str(authority.ca), "--accept-access-gap", "http,etcd",
                   environment={"SHIM_HANG": str(hang)}, preload=os.environ["TEST_SHIM"]) as node:
         port = int(node.log_text().split(" listen=https://127.0.0.1:")[1].split(",")[0])
         brief = authority.issue_between("alice", "brief", time.time() - 60, time.time() + 3), alice_key

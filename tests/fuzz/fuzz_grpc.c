@@ -105,7 +105,7 @@ static void set_up(void)
     origin_check = origin_check_new("", NULL, NULL);
     shared.mailbox = mailbox_new();
     /* The metrics need a whole server. They are protected here, and `respond` denies every access. */
-    mailbox_show(shared.mailbox, &(struct node_view){.metrics_protected = true});
+    mailbox_show(shared.mailbox, &(struct node_view){.access_on = true});
     shared.admin = admin_new();
     shared.quota = quota_new(&(struct quota_limits){0});
     shared.pool = pool_new(CAPACITY_BYTES, 1 << 30);

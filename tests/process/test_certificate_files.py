@@ -14,7 +14,7 @@ from tests.support.cluster import free_ports
 from tests.support.node import Node, read_answer, until
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="no openssl to make certificates")
-SHARED_CA = "a client certificate may be able to join the cluster"
+SHARED_CA = "a client's certificate could join the cluster"
 
 
 @pytest.fixture(scope="module", name="pki")
@@ -47,7 +47,7 @@ def make_pki(tmp_path_factory):
 def serve(directory, cert, key, ca, *flags):
     port = free_ports(1)[0]
     return Node(directory, "--listen", f"127.0.0.1:{port}", "--tls-cert", str(cert), "--tls-key", str(key),
-                "--tls-client-ca", str(ca), *flags)
+                "--tls-client-ca", str(ca), "--accept-access-gap", "http", *flags)
 
 
 def identity(node, context):
@@ -191,27 +191,32 @@ def test_a_peer_certificate_of_another_name_or_ca_causes_warnings(tmp_path, pki)
         assert "--peer-ca does not trust this node's own certificate" in node.log_text()
 
 
-@pytest.mark.parametrize("peer_ca, client_ca, secret, warns", [
+@pytest.mark.parametrize("peer_ca, client_ca, secret, refuses", [
     ("issuing", "issuing", False, True), ("root", "sibling", False, True), ("issuing", "issuing", True, False),
     ("issuing", "sibling", False, False), ("issuing", "middle", False, True), ("sibling", "middle", False, False)])
-def test_a_peer_ca_that_admits_clients_causes_a_warning(tmp_path, pki, peer_ca, client_ca, secret, warns):
+def test_a_peer_ca_that_admits_clients_is_refused(tmp_path, pki, peer_ca, client_ca, secret, refuses):
     (tmp_path / "secret").write_text("a secret of the cluster")
     flags = flags_of("peer port", pki, ca=getattr(pki, peer_ca).ca) + ["--cluster-secret-file=secret"] * secret
-    with serve(tmp_path, pki.cert, pki.key, getattr(pki, client_ca).ca, *flags) as node:
-        assert (SHARED_CA in node.log_text()) == warns
+    node = serve(tmp_path, pki.cert, pki.key, getattr(pki, client_ca).ca, *flags)
+    if refuses:
+        assert node.launch().wait_exit() == 2 and SHARED_CA in node.log_text()
+    else:
+        assert node.start().stop() == 0
 
 
 @pytest.mark.parametrize("peer_ca, client_ca", [("issuing", "root"), ("root", "issuing")])
-def test_the_warning_finds_the_ca_between_the_two_in_the_chain_of_the_node(tmp_path, pki, peer_ca, client_ca):
+def test_the_check_finds_the_ca_between_the_two_in_the_chain_of_the_node(tmp_path, pki, peer_ca, client_ca):
     chain = tmp_path / "chain"
     chain.write_text("".join(file.read_text() for file in (pki.cert, pki.issuing.ca, pki.middle.ca)))
     flags = flags_of("peer port", pki, cert=chain, ca=getattr(pki, peer_ca).ca)
-    with serve(tmp_path, pki.cert, pki.key, getattr(pki, client_ca).ca, *flags) as node:
-        assert SHARED_CA in node.log_text()
+    node = serve(tmp_path, pki.cert, pki.key, getattr(pki, client_ca).ca, *flags)
+    assert node.launch().wait_exit() == 2 and SHARED_CA in node.log_text()
 
 
-def test_the_warning_follows_a_changed_client_ca(tmp_path, pki):
-    ca = shutil.copy(pki.sibling.ca, tmp_path)
-    with serve(tmp_path, pki.cert, pki.key, ca, *flags_of("peer port", pki)) as node:
-        shutil.copy(pki.issuing.ca, ca)
-        until(lambda: SHARED_CA in node.log_text(), "the node warns")
+@pytest.mark.parametrize("changed, replacement", [("clients", "issuing"), ("peers", "root")])
+def test_a_reload_that_would_share_a_ca_is_rejected(tmp_path, pki, changed, replacement):
+    clients, peers = shutil.copy(pki.sibling.ca, tmp_path / "clients"), shutil.copy(pki.issuing.ca, tmp_path / "peers")
+    with serve(tmp_path, pki.cert, pki.key, clients, *flags_of("peer port", pki, ca=peers)) as node:
+        shutil.copy(getattr(pki, replacement).ca, tmp_path / changed)
+        until(lambda: re.search(f"keeping the previous one.*{SHARED_CA}", node.log_text()), "the reload fails")
+        assert identity(node, trusting(pki, tmp_path, pki.sibling.certificate("bob"))) == "cert:bob"

@@ -30,7 +30,8 @@ def test_over_tls(tmp_path):
     ours = Authority(tmp_path, "ours")
     cert, key = ours.certificate("node", names="DNS:localhost,IP:127.0.0.1")
     mine = ours.certificate("alice")
-    with Node(tmp_path, "--tls-cert", str(cert), "--tls-key", str(key), "--tls-client-ca", str(ours.ca)) as node:
+    with Node(tmp_path, "--tls-cert", str(cert), "--tls-key", str(key), "--tls-client-ca", str(ours.ca),
+              "--accept-access-gap", "http") as node:
         url = f"https://localhost:{node.port}"
         assert coordd("put", "a", "b", "--endpoints", url, "--ca", ours.ca).returncode == 0
         told = {"COORDD_ENDPOINTS": url, "COORDD_CA": ours.ca, "COORDD_CERT": mine[0], "COORDD_KEY": mine[1]}

@@ -233,8 +233,8 @@ def test_on_a_terminal_it_says_what_to_try(tmp_path, secure):
         cert, key = ours.certificate("node", names="DNS:localhost")
         flags, environment["CURL_CA_BUNDLE"] = ["--tls-cert", cert, "--tls-key", key], ours.ca
     master, terminal = os.openpty()
-    with subprocess.Popen([binary(), "serve", "--listen", ":0", "--data-dir", tmp_path / "data", *flags], stdout=terminal,
-                          stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL) as node:
+    with subprocess.Popen([binary(), "serve", "--listen", ":0", "--accept-access-gap", "http", "--data-dir", tmp_path / "data",
+                           *flags], stdout=terminal, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL) as node:
         said = b""
         while b"curl" not in said or not said.endswith(b"\r\n\r\n"):
             said += os.read(master, 1000)

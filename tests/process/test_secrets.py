@@ -48,18 +48,22 @@ def test_only_the_removal_of_an_admin_token_ends_streams(tmp_path):
         stream.close()
 
 
-@pytest.mark.parametrize("token, flags, warning", [
-    ("x", [], "the admin token is short"),
-    (OLD, ["--peer-listen", "127.0.0.1:0"], "the peer port has no authentication"),
+@pytest.mark.parametrize("token, flags, refusal", [
+    ("x" * 15, [], "--admin-token-file admin is short"),
+    (OLD, ["--second-admin-token-file", "short"], "--second-admin-token-file short is short"),
+    (OLD, ["--peer-listen", "127.0.0.1:0"], "needs a protected peer port"),
+    (OLD, ["--join", "127.0.0.1:1"], "needs a protected peer port"),
     (OLD, ["--peer-listen", "127.0.0.1:0", "--cluster-secret-file", "admin"], None),
-    (OLD, [], None)])
-def test_a_weak_setting_starts_with_a_warning(tmp_path, token, flags, warning):
+    ("x" * 16, [], None)])
+def test_a_node_does_not_start_with_a_weak_setting(tmp_path, token, flags, refusal):
     (tmp_path / "admin").write_text(token)
-    (tmp_path / "admin").chmod(0o600)
-    with Node(tmp_path, "--admin-token-file", "admin", *flags) as node:
+    (tmp_path / "short").write_text("x")
+    node = Node(tmp_path, "--admin-token-file", "admin", *flags)
+    if refusal:
+        assert node.launch().wait_exit() == 2 and refusal in node.log_text()
+        return
+    with node:
         until(lambda: node.request("GET", "/v1/kv", headers=bearer(token))[0] == 200, "the token works")
-        known = "the admin token is short", "the peer port has no authentication"
-        assert [text for text in known if text in node.log_text()] == ([warning] if warning else [])
 
 
 @pytest.mark.parametrize("flag, missing", [("--second-admin-token-file=a", "--admin-token-file"),

@@ -129,7 +129,7 @@ def test_new_keys_amid_a_connection(tmp_path):
 def test_certificates_of_clients(tmp_path):
     theirs = Authority(tmp_path, "theirs")
     other = Authority(tmp_path, "other")
-    with Secure(tmp_path, "--tls-client-ca", str(theirs.ca)) as node:
+    with Secure(tmp_path, "--tls-client-ca", str(theirs.ca), "--accept-access-gap", "http") as node:
         assert ask(node.connect(), path="/v1/auth/me")[2]["identity"] == "anonymous"
         assert ask(node.connect(theirs.certificate("alice")), path="/v1/auth/me")[2]["identity"] == "cert:alice"
         good = figure(node, "http_tls_handshakes_total")

@@ -152,4 +152,5 @@ def test_its_data_go_on(version, tmp_path):
         assert not [found for path, then in facts["looks"].items() for found in changed(then, now[path], path)]
         life.goes_on()
         if version == LAST:  # Some metrics appear only with the objects that they count.
-            assert not set(facts["metrics"]) - set(life.metrics())
+            gone = {line.removeprefix("metric ") for line in removed() if line.startswith("metric ")}
+            assert {each.split()[0] for each in set(facts["metrics"]) - set(life.metrics())} == gone

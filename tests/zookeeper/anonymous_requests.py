@@ -9,7 +9,9 @@ import http.client
 import itertools
 import json
 import re
+import socket
 import ssl
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -35,11 +37,17 @@ class Response(NamedTuple):
 
 
 class ThreePorts(ZooKeeperNode, EtcdNode):
-    """`request` presents `identity` as its client certificate."""
+    """`request` is trusted, because it uses a Unix socket. The requests below present `token` if it is set."""
 
     ca: Path
     identity: tuple[Path, Path]
     tls_ports: frozenset[str] = frozenset()
+    token = ""
+
+    def __init__(self, directory: Path, *flags: str, **options: Any) -> None:
+        self.socket_directory = tempfile.TemporaryDirectory()  # The path of a test's directory is too long for a socket.
+        self.socket = f"{self.socket_directory.name}/socket"
+        super().__init__(directory, *flags, "--listen", f"unix:{self.socket}", "--listen", "127.0.0.1:0", **options)
 
     def context(self, port: str, identity: tuple[Path, Path] | None = None) -> ssl.SSLContext | None:
         return client_context(self.ca, identity) if port in self.tls_ports else None
@@ -51,8 +59,8 @@ class ThreePorts(ZooKeeperNode, EtcdNode):
 
     def client(self, timeout_s: float = 60.0) -> Client:
         client = Client(self.port, timeout_s=timeout_s)
-        if self.tls_ports:
-            client.connection = self.connection(self.context("http", self.identity))
+        client.connection.sock = socket.socket(socket.AF_UNIX)
+        client.connection.sock.connect(self.socket)
         return client
 
 
@@ -99,10 +107,12 @@ def http_requests(planted: Planted) -> Iterator[tuple[str, str, Any]]:
         yield "GET", f"/v1/usage?path={prefix}", None
         yield "GET", f"/v1/watch?prefix={prefix}&since=1", None
         yield "GET", f"/v1/watch?prefix={prefix}&initial=true", None
+    yield from ((method, f"/v1/leases/L{planted.etcd_lease:x}", None) for method in ("GET", "DELETE"))
     for name in sorted(planted.api.paths, key=lambda name: (planted.api.paths[name][0] != "GET", name)):
         yield operation_request(planted, name)
-    for operation in {"op": "kv.list"}, {"op": "znode.list"}, {"op": "znode.get", "name": KNOWN}:
+    for operation in {"op": "kv.list"}, {"op": "znode.list"}, {"op": "znode.get", "name": KNOWN}, {"op": "lease.list"}, {"op": "journal.list"}:
         yield "POST", "/v1/txn", {"then": [operation]}
+        yield "POST", "/v1/txn", {"then": [{"op": "counter.add", "name": KNOWN}, operation]}
         yield "POST", "/v1/batch", {"requests": [operation]}
     for tool in planted.tools:
         schema, name = tool["inputSchema"], tool["name"]
@@ -121,11 +131,12 @@ def read_body(response: http.client.HTTPResponse) -> str:
 
 def http_responses(node: ThreePorts, planted: Planted) -> Iterator[Response]:
     context = node.context("http")
+    headers = {"Authorization": f"Bearer {node.token}"} if node.token else {}
     invalid: list[str] = []
     for method, path, body in http_requests(planted):
         with contextlib.closing(node.connection(context)) as connection:
             try:
-                connection.request(method, path, body and json.dumps(body))
+                connection.request(method, path, body and json.dumps(body), headers)
                 response = connection.getresponse()
             except (ssl.SSLError, ConnectionError):
                 assert context

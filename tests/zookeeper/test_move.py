@@ -402,7 +402,8 @@ def test_the_source_can_require_a_client_certificate(own_node: NewNode, tmp_path
     authority, other = Authority(tmp_path, "ca"), Authority(tmp_path, "other")
     certificate, key = authority.certificate("server", names="IP:127.0.0.1")
     identity = authority.certificate("mover")
-    secured = own_node("--tls-cert", certificate, "--tls-key", key, "--tls-client-ca", authority.ca)
+    secured = own_node("--tls-cert", certificate, "--tls-key", key, "--tls-client-ca", authority.ca,
+                       "--accept-access-gap", "http,zookeeper")
     with secured.session(tls=client_context(authority.ca, identity)) as client:
         client.call(create("/a", acl=[(ALL, "x509", "CN=mover")]))
     node, command = own_node(), ["import-zookeeper", "--source-cert", identity[0], "--source-key", identity[1], "--source-ca"]

@@ -1,62 +1,67 @@
 """Crosses each way of securing a node with every request of its three ports. A client without credentials sees and changes
-no protected data, except on exactly those ports for which the diagnosis reports a gap."""
+no protected data, except on exactly those ports whose gap the operator has accepted."""
 
+import contextlib
+import itertools
 import re
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
-from tests.etcd.users import add_root
+from tests.etcd.client import EtcdError
+from tests.etcd.users import add_root, login
 from tests.support import mcp
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority
 from tests.support.document import Api, situation
 from tests.support.etcd_access import ADMIN, as_admin
-from tests.support.node import Node, until
+from tests.support.node import Client, Node, read_answer, until
 from tests.zookeeper import wire
-from tests.zookeeper.anonymous_requests import EVERYTHING, KEYS, KNOWN, LOCKS, RESPONSES, ZNODES, Planted, ThreePorts
+from tests.zookeeper.anonymous_requests import EVERYTHING, KEYS, KNOWN, LOCKS, RESPONSES, ZNODES, Planted, Response, ThreePorts
 from tests.zookeeper.moving import coordd
 from tests.zookeeper.servers import ZooKeeperCluster
 
 Start = Callable[..., ThreePorts]
 PRIVATE = [(wire.ALL, "sasl", "kafka")]
-TOKEN, CERTIFICATE, POLICY = "--admin-token-file", "--tls-client-auth required", "a narrower anonymous policy"
+KAFKA = [*PRIVATE, (wire.READ, "world", "anyone")]
 
 
 class Setup(NamedTuple):
-    """`gaps` has the protected port and the closing setting for each open port."""
+    """`gaps` names the ports that would serve protected data if the operator accepted that."""
 
     measures: str
     protected: tuple[str, ...]
-    gaps: dict[str, tuple[str, str]]
+    gaps: str = ""
     anonymous: tuple[str, str] | None = None
 
 
 SETUPS = [
-    Setup("etcd-users", (KEYS,), {"http": ("etcd", TOKEN)}),
-    Setup("acls", (ZNODES,), {"http": ("zookeeper", TOKEN), "etcd": ("zookeeper", TOKEN)}),
-    Setup("sasl", (ZNODES,), {"http": ("zookeeper", TOKEN), "etcd": ("zookeeper", TOKEN)}),
-    Setup("sasl etcd-users", (KEYS, ZNODES), {"http": ("zookeeper", TOKEN)}),
-    Setup("ca", EVERYTHING, {port: ("etcd" if port == "http" else port, CERTIFICATE) for port in RESPONSES}),
-    Setup("ca required", EVERYTHING, {}),
-    Setup("ca required plain-http", EVERYTHING, {"http": ("etcd", TOKEN)}),
-    Setup("ca required plain-etcd plain-zookeeper", EVERYTHING, {"etcd": ("http", TOKEN), "zookeeper": ("http", TOKEN)}),
-    Setup("ca required plain-etcd etcd-users plain-zookeeper sasl", EVERYTHING, {}),
-    Setup("admin", EVERYTHING, {}),
-    Setup("admin ca etcd-users acls", EVERYTHING, {}),
-    Setup("admin sasl", EVERYTHING, {}),
+    Setup("etcd-users", (KEYS,), "http"),
+    Setup("etcd-users forged-token", (KEYS,)),
+    Setup("acls", (ZNODES,), "http,etcd"),
+    Setup("sasl", (ZNODES,), "http,etcd"),
+    Setup("sasl etcd-users", (KEYS, ZNODES)),
+    Setup("ca required", EVERYTHING),
+    Setup("ca required plain-http", (KEYS, ZNODES), "http"),
+    Setup("ca required also-plain-http", EVERYTHING),
+    Setup("ca required plain-etcd plain-zookeeper", EVERYTHING, "etcd,zookeeper"),
+    Setup("ca required plain-etcd etcd-users plain-zookeeper sasl", EVERYTHING),
+    Setup("admin", EVERYTHING),
+    Setup("admin ca turned-off", EVERYTHING),
+    Setup("admin network turned-off", EVERYTHING, "http,etcd,zookeeper"),
+    Setup("admin ca etcd-users acls", EVERYTHING),
+    Setup("admin sasl", EVERYTHING),
     # Any rule allows renewing the leases from before access control, which have no owner.
-    Setup("admin sasl", (KEYS, ZNODES), {}, ("/cluster", "read")),
-    Setup("admin sasl", (ZNODES,), {}, ("/kv/*", "read")),
-    Setup("admin sasl", (ZNODES,), {"http": ("zookeeper", POLICY)}, ("/znodes/*", "read")),
-    Setup("admin etcd-users", (KEYS,), {}, ("/locks/*", "read")),
-    Setup("admin etcd-users", (KEYS,), {"http": ("etcd", POLICY), "etcd": ("etcd", POLICY)}, ("*", "read")),
-    Setup("admin acls", (ZNODES,), {"http": ("zookeeper", POLICY)}, ("/znodes/*", "read")),
-    Setup("admin sasl", (ZNODES,), {"http": ("zookeeper", POLICY), "etcd": ("zookeeper", POLICY)},
-          ("/cluster/backup", "operate")),
+    Setup("admin sasl", (KEYS, ZNODES), "", ("/cluster", "read")),
+    Setup("admin sasl", (ZNODES,), "", ("/kv/*", "read")),
+    Setup("admin sasl", (ZNODES,), "http", ("/znodes/*", "read")),
+    Setup("admin etcd-users", (KEYS,), "", ("/locks/*", "read")),
+    Setup("admin etcd-users", (KEYS,), "http,etcd", ("*", "read use manage operate")),
+    Setup("admin acls", (ZNODES,), "http", ("/znodes/*", "read")),
+    Setup("admin sasl", (ZNODES,), "http,etcd", ("/cluster/backup", "operate")),
 ]
 
 
@@ -73,6 +78,8 @@ def planted(tmp_path_factory: pytest.TempPathFactory) -> Planted:
                 session.call(wire.create(f"/{path}", ZNODES.encode()))
             session.call(wire.create(f"/{KNOWN}/{ZNODES}/owner", mode=wire.Mode.EPHEMERAL))
         as_admin(node, "DELETE", f"/v1/znodes/{KNOWN}/{ZNODES}-deleted")
+        as_admin(node, "DELETE", f"/v1/kv?prefix={KNOWN}/{KEYS}-deleted")
+        as_admin(node, "PUT", f"/v1/quotas/keys?paths=/kv/{KNOWN}/{KEYS}&max_bytes=1")
         as_admin(node, "PUT", f"/v1/quotas/tree?paths=/znodes/{KNOWN}/{ZNODES}&max_bytes=1")
         as_admin(node, "POST", f"/v1/locks/{LOCKS}/acquire?ttl=1h&owner={LOCKS}")
         return Planted(node.data, Api(as_admin(node, "GET", "/v1/openapi.json")), list(mcp.tools(node).values()), known, lease)
@@ -87,18 +94,29 @@ def sasl_flags(directory: Path) -> list[str]:
     return ["--zookeeper-users-file", str(directory / "users"), "--zookeeper-require-auth"]
 
 
+def change_address(node: ThreePorts, port: str, change: Callable[[str], str]) -> None:
+    flag = "--listen" if port == "http" else f"--{port}-listen"
+    at = len(node.flags) - node.flags[::-1].index(flag)
+    node.flags[at] = change(node.flags[at])
+
+
 def add_tls(node: ThreePorts, measures: list[str]) -> None:
     authority = Authority(node.directory, "ca")
     node.ca, node.identity = authority.ca, authority.certificate("node", names="IP:127.0.0.1")
     node.flags += map(str, ["--tls-cert", node.identity[0], "--tls-key", node.identity[1], "--tls-client-ca", node.ca,
-                            "--tls-client-auth", "required" if "required" in measures else "optional", "--listen", "127.0.0.1:0"])
-    node.tls_ports = frozenset(port for port in RESPONSES if f"plain-{port}" not in measures)
+                            "--tls-client-auth", "required" if "required" in measures else "optional"])
+    node.tls_ports = frozenset(port for port in RESPONSES if not {f"plain-{port}", f"also-plain-{port}"} & set(measures))
     for port in RESPONSES.keys() - node.tls_ports:
-        at = node.flags.index("--listen" if port == "http" else f"--{port}-listen") + 1
-        node.flags[at] = "http://" + node.flags[at]
+        kept = f"also-plain-{port}" in measures
+        change_address(node, port, lambda address, kept=kept: f"{address}," * kept + f"http://{address}")
 
 
-def secure(node: ThreePorts, setup: Setup) -> None:
+def use_network(node: ThreePorts, *ports: str) -> None:
+    for port in ports:
+        change_address(node, port, lambda address: address.replace("127.0.0.1", "0.0.0.0"))
+
+
+def secure(node: ThreePorts, setup: Setup, accepted: str) -> None:
     measures = setup.measures.split()
     if "etcd-users" in measures:
         add_root(node.gateway())
@@ -115,12 +133,22 @@ def secure(node: ThreePorts, setup: Setup) -> None:
     assert node.stop() == 0
     if "ca" in measures:
         add_tls(node, measures)
+    if "network" in measures:
+        use_network(node, *RESPONSES)
+    node.token = "made-up" * ("forged-token" in measures)
+    node.flags += ["--accept-access-gap", accepted] * bool(accepted)
     node.start()
+    if "turned-off" in measures:
+        as_admin(node, "DELETE", "/v1/auth")
 
 
-def gaps(node: Node) -> dict[str, tuple[str, str]]:
-    pattern = r'^coordd_access_gap{port="(.*)",protected="(.*)",setting="(.*)"} 1$'
-    return {port: (other, setting) for port, other, setting in re.findall(pattern, as_admin(node, "GET", "/metrics"), re.M)}
+def anonymous(node: Node, method: str, path: str) -> int:
+    with Client(node.port) as client:
+        return client.request(method, path)[0]
+
+
+def problems(node: Node) -> set[str]:
+    return {problem["code"] for problem in as_admin(node, "GET", "/v1/cluster")["problems"]}
 
 
 def await_diagnosis(node: Node) -> None:
@@ -129,86 +157,175 @@ def await_diagnosis(node: Node) -> None:
     until(lambda: "coordd_last_backup_timestamp_seconds 0" not in as_admin(node, "GET", "/metrics"), "a diagnosis", pause_s=0.1)
 
 
+def refusal(node: Node) -> str:
+    assert node.launch().wait_exit() == 2, node.log_text()
+    return node.log_text()
+
+
 def contents(node: Node, protected: tuple[str, ...]) -> str:
     lists = {KEYS: ["kv", "auth/tokens", "auth/policies"], ZNODES: ["znodes"], LOCKS: ["locks"]}
     items = [as_admin(node, "GET", f"/v1/{path}") | {"revision": 0} for kind in protected for path in lists[kind]]
     return re.sub(r"_ms': \d+", "", str(items))
 
 
-@pytest.mark.parametrize("setup", SETUPS, ids=lambda setup: " ".join([setup.measures, *(setup.anonymous or ())]))
-def test_a_port_is_closed_or_its_gap_is_reported(own_node: Start, tmp_path: Path, planted: Planted, setup: Setup) -> None:
-    node = own_node(kind=ThreePorts, data=shutil.copytree(planted.data, tmp_path / "data"))
-    secure(node, setup)
+def breaches(node: ThreePorts, planted: Planted, setup: Setup, port: str) -> Iterator[Response]:
+    return (response for response in RESPONSES[port](node, planted)
+            if any(secret in response.text for secret in setup.protected) or (response.wrote and setup.protected == EVERYTHING))
+
+
+def name_of(setup: Setup) -> str:
+    return " ".join([setup.measures, *(setup.anonymous or ())])
+
+
+def secured(own_node: Start, directory: Path, planted: Planted, setup: Setup, accepted: str = "") -> ThreePorts:
+    node = own_node(kind=ThreePorts, data=shutil.copytree(planted.data, directory / "data"))
+    secure(node, setup, accepted)
+    return node
+
+
+@pytest.mark.parametrize("setup", SETUPS, ids=name_of)
+def test_no_port_serves_protected_data(own_node: Start, tmp_path: Path, planted: Planted, setup: Setup) -> None:
+    node = secured(own_node, tmp_path, planted, setup)
     await_diagnosis(node)
-    assert gaps(node) == setup.gaps
-    problems = as_admin(node, "GET", "/v1/cluster")["problems"]
-    assert [problem["code"] for problem in problems].count("access_gap") == len(setup.gaps)
     before = contents(node, setup.protected)
     assert all(secret in before for secret in setup.protected)
-    for port in sorted(RESPONSES, key=lambda port: port in setup.gaps):
-        breaches = (response for response in RESPONSES[port](node, planted)
-                    if any(secret in response.text for secret in setup.protected)
-                    or (response.wrote and setup.protected == EVERYTHING))
-        if port in setup.gaps:
-            assert next(breaches, None), f"the gap on the {port} port is a false alarm"
-        else:
-            assert not list(breaches)
-            assert contents(node, setup.protected) == before, port
+    with contextlib.closing(node.connection(None)) as probe:
+        probe.request("GET", "/readyz")
+        assert probe.getresponse().status == 200
+    if "admin" not in setup.measures and setup.protected != EVERYTHING:
+        assert anonymous(node, "POST", "/v1/locks/unprotected/acquire") == 201
+        assert anonymous(node, "GET", "/v1/kv") == (401 if KEYS in setup.protected else 200)
+        assert anonymous(node, "GET", "/v1/znodes") == (401 if ZNODES in setup.protected else 200)
+    for port in RESPONSES:
+        assert not list(breaches(node, planted, setup, port))
+        assert contents(node, setup.protected) == before, port
 
 
-def test_doctor_names_a_gap_until_the_operator_accepts_it(own_node: Start) -> None:
-    node = own_node(kind=ThreePorts)
-    with node.session() as session:
-        session.call(wire.create("/open"))
-    await_diagnosis(node)
-    assert "status: healthy" in coordd(node, "doctor")
-    add_root(node.gateway())
-    until(lambda: gaps(node), "the gap is found", pause_s=0.1)
-    assert re.search(f"warning: n1 .* HTTP port, .* etcd port .* {TOKEN}", coordd(node, "doctor", status=1))
-    assert node.log_text().count("access gap") == 1
-    for accepted, expected in ("etcd, zookeeper", {"http"}), ("http", set()):
-        assert node.stop() == 0
-        node.flags += ["--accept-access-gap", accepted]
-        assert gaps(node.start()).keys() == expected
-    assert "status: healthy" in coordd(node, "doctor")
+@pytest.mark.parametrize("setup", [setup for setup in SETUPS if setup.gaps], ids=name_of)
+def test_an_accepted_gap_is_open(own_node: Start, tmp_path: Path, planted: Planted, setup: Setup) -> None:
+    """This also shows that the requests can find a leak."""
+    node = secured(own_node, tmp_path, planted, setup, setup.gaps)
+    for port in setup.gaps.split(","):
+        assert next(breaches(node, planted, setup, port), None), port
 
 
-def test_optional_certificates_on_the_http_port_are_no_gap(own_node: Start) -> None:
-    """The Helm chart sets a CA for clients even if access control is off."""
-    node = own_node(kind=ThreePorts)
+@pytest.mark.parametrize("ports", [("http",), ("etcd",), ("zookeeper",), ("http", "zookeeper")], ids=",".join)
+def test_a_node_does_not_start_with_an_open_network_port(tmp_path: Path, ports: tuple[str, ...]) -> None:
+    node = ThreePorts(tmp_path)
+    use_network(node, *ports)
+    assert re.search(f'listens on a network.*--admin-token-file.*--accept-access-gap {",".join(ports)}"', refusal(node))
+    node.flags += ["--accept-access-gap", ",".join(ports)]
+    with node:
+        assert anonymous(node, "GET", "/v1/kv") == 200
+    del node.flags[-2:]
+    assert "listens on a network" in refusal(node)
+
+
+@pytest.mark.parametrize("port, measures", [("etcd", "etcd-users"), ("zookeeper", "acls"), ("zookeeper", "sasl"),
+                                            ("http", "ca required"), ("http", "admin")])
+def test_each_protection_admits_a_network(own_node: Start, tmp_path: Path, planted: Planted, port: str, measures: str) -> None:
+    node = secured(own_node, tmp_path, planted, Setup(measures, ()))
     assert node.stop() == 0
-    add_tls(node, ["plain-etcd", "plain-zookeeper"])
+    use_network(node, port)
     await_diagnosis(node.start())
-    assert not gaps(node)
+    assert "port_closed" not in problems(node)
+
+
+def test_optional_certificates_need_access_control(tmp_path: Path) -> None:
+    node = ThreePorts(tmp_path)
+    add_tls(node, ["plain-etcd"])
+    assert re.search('--tls-client-auth required.*--accept-access-gap http,zookeeper"', refusal(node))
 
 
 def test_only_ports_can_be_accepted(tmp_path: Path) -> None:
-    node = Node(tmp_path, "--accept-access-gap", "http,7400").launch()
-    assert node.wait_exit() == 2 and "must list http, etcd or zookeeper, not '7400'" in node.log_text()
+    assert "must list http, etcd or zookeeper, not '7400'" in refusal(Node(tmp_path, "--accept-access-gap", "http,7400"))
+
+
+def test_init_creates_no_open_cluster(tmp_path: Path) -> None:
+    with pytest.raises(AssertionError, match="listens on a network.*--accept-access-gap http"):
+        Node(tmp_path, "--listen", "0.0.0.0:0", "--peer-listen", "127.0.0.1:0").start()
+
+
+def test_an_operator_administers_through_the_socket_and_resets_the_password(own_node: Start, tmp_path: Path) -> None:
+    node = own_node(kind=ThreePorts)
+    await_diagnosis(node)
+    add_root(node.gateway())
+    until(lambda: "backup_denied" in problems(node), "the earlier backup's job is reported", pause_s=0.1)
+    assert "--admin-token-file" in coordd(node, "doctor", status=1)
+    coordd(node, "backup", tmp_path / "backup", "--endpoints", f"unix:{node.socket}")
+    until(lambda: not problems(node), "the problem ends", pause_s=0.1)
+    assert anonymous(node, "GET", "/v1/snapshot") == 401
+    until(lambda: "backup_denied" in problems(node), "the denied backup is reported", pause_s=0.1)
+
+    assert node.request("DELETE", "/v1/auth")[0] == 204
+    node.gateway().call("UserChangePassword", name="root", password="a-new-password")
+    node.gateway().call("AuthEnable")
+    login(node, "root", "a-new-password").put(b"key", b"value")
+
+
+def test_a_port_closes_when_its_protection_ends(own_node: Start) -> None:
+    node = own_node(kind=ThreePorts)
+    add_root(node.gateway())
+    assert node.stop() == 0
+    use_network(node, "etcd")
+    login(node.start(), "root").call("AuthDisable")
+    until(lambda: "port_closed" in problems(node), "the problem is reported", pause_s=0.1)
+    with pytest.raises(EtcdError, match="--accept-access-gap etcd"):
+        node.gateway().put(b"key", b"value")
+
+
+def test_protection_ends_what_anonymous_clients_have_begun(own_node: Start) -> None:
+    node = own_node(kind=ThreePorts)
+    lease = as_admin(node, "POST", "/v1/leases?ttl=1h")["lease"]
+    revision = as_admin(node, "PUT", f"/v1/kv/old?lease={lease}", "value")["revision"]
+    with Client(node.port) as poll, Client(node.port) as keys, Client(node.port) as everything:
+        poll.send("GET", f"/v1/kv/old?since={revision}&wait=1m")
+        keys.send("GET", "/v1/watch?prefix=/kv/")
+        everything.send("GET", "/v1/watch?prefix=/")
+        of_keys, of_everything = keys.connection.getresponse(), everything.connection.getresponse()
+        add_root(node.gateway())
+        as_admin(node, "PUT", "/v1/kv/old", KEYS)
+        as_admin(node, "POST", "/v1/locks/last/acquire")
+        assert read_answer(poll.connection)[0] == 401
+        assert b"/kv/old" not in of_keys.read()
+        assert b"/kv/old" not in b"".join(itertools.takewhile(lambda line: b"/locks/last" not in line, of_everything))
+    assert anonymous(node, "POST", f"/v1/leases/{lease}/renew") == 200
+    with Client(node.port) as client:
+        assert client.request("POST", "/v1/leases", {"on_expire": [{"op": "kv.delete", "key": "old"}]})[0] == 401
 
 
 def test_a_gap_between_two_members(cluster: ZooKeeperCluster, tmp_path: Path) -> None:
     cluster.stop("n1")
-    cluster["n1"].flags += [*sasl_flags(tmp_path), "--accept-access-gap", "http"]
+    cluster["n1"].flags += sasl_flags(tmp_path)
     cluster.restart("n1")
-    expected = {"http": ("zookeeper", TOKEN), "zookeeper": ("zookeeper", "--zookeeper-require-auth")}
-    until(lambda: gaps(cluster["n2"]) == expected, "another member reports its open ports", pause_s=0.1)
-    until(lambda: {problem["member"] for problem in cluster.wait_view("n1")["problems"] if problem["code"] == "access_gap"}
-          == {"n2", "n3"}, "the secured member lists them", pause_s=0.1)
+    until(lambda: anonymous(cluster["n2"], "GET", "/v1/znodes") == 401, "another member denies the znodes", pause_s=0.1)
+    cluster.stop("n1")
+    until(lambda: not cluster.member("n1", at="n2")["healthy"], "the secured member is missing", pause_s=0.1)
+    with cluster["n2"].connect() as client:
+        client.send(wire.create("/new"), wire.CLOSE)
+        client.wait_closed()
+    assert "--accept-access-gap zookeeper" in cluster["n2"].log_text()
+    assert anonymous(cluster["n2"], "POST", "/v1/locks/unprotected/acquire") == 201
 
 
-def test_an_acl_is_found_in_a_large_tree_until_the_last_one_is_deleted(own_node: Start) -> None:
+def test_an_acl_counts_from_its_creation_until_the_last_one_is_deleted(own_node: Start) -> None:
     """Kafka's ACL lets every client read, so a backup from the etcd port reveals nothing."""
-    node, kafka = own_node(kind=ThreePorts), [*PRIVATE, (wire.READ, "world", "anyone")]
+    node = own_node(kind=ThreePorts)
     with node.session() as session:
-        session.pipeline([wire.create(f"/many-{number}") for number in range(2500)])
-        session.call(wire.create("/z", acl=kafka))
-        until(lambda: gaps(node), "the gap is found", pause_s=0.1)
-        session.pipeline([wire.create("/a", acl=kafka), wire.delete("/z")])
-        await_diagnosis(node)
-        assert gaps(node) == {"http": ("zookeeper", TOKEN)}
+        session.pipeline([wire.create(f"/many-{number}") for number in range(4500)])
+        assert anonymous(node, "GET", "/v1/znodes/many-0") == 200
+        session.call(wire.create("/z", acl=KAFKA))
+        assert anonymous(node, "GET", "/v1/znodes/z") == 401
+    assert node.stop() == 0
+    assert anonymous(node.start(), "GET", "/v1/znodes/z") == 401
+    with node.session() as session:
+        session.pipeline([wire.create("/a", acl=KAFKA), wire.delete("/z")])
+    await_diagnosis(node)
+    assert anonymous(node, "GET", "/v1/znodes/a") == 401
     as_admin(node, "DELETE", "/v1/znodes/a")
-    until(lambda: not gaps(node), "the gap is closed", pause_s=0.1)
+    until(lambda: anonymous(node, "GET", "/v1/znodes") == 200, "the znodes are open again", pause_s=0.1)
+    assert node.stop() == 0
+    assert anonymous(node.start(), "GET", "/v1/znodes") == 200
 
 
 def test_the_anonymous_policy_may_cover_znodes_without_acls(own_node: Start, tmp_path: Path) -> None:
@@ -216,7 +333,6 @@ def test_the_anonymous_policy_may_cover_znodes_without_acls(own_node: Start, tmp
     put_policy(node, "anonymous", "/znodes/app", "read use")
     with node.session() as session:
         session.pipeline([wire.auth(f"any:{ADMIN}"), wire.create("/app"), wire.create("/apple", acl=PRIVATE)])
-    await_diagnosis(node)
-    assert not gaps(node)
+    assert anonymous(node, "GET", "/v1/znodes/app") == 200
     put_policy(node, "anonymous", "/znodes/app*", "read use")
-    until(lambda: gaps(node), "the gap is found", pause_s=0.1)
+    assert anonymous(node, "GET", "/v1/znodes/app") == 401

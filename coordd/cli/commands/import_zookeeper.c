@@ -6,7 +6,6 @@
 #include "coord/primitive/znode/znode_acl.h"
 #include "coord/primitive/znode/znode_tree.h"
 #include "coordd/cli/cli_args.h"
-#include "coordd/cli/commands/import_access.h"
 #include "coordd/cli/table.h"
 #include "coordd/cli/http/background.h"
 #include "coordd/commands.h"
@@ -61,7 +60,6 @@ struct import {
     size_t sent_count, batch_count;
     uint64_t id, zxid, copied, data_bytes, ephemerals, rechecked;
     uint64_t progress_ms, ping_ms;
-    bool has_acls;
 };
 
 static void start_post(struct import *import, const char *target, struct slice body)
@@ -237,7 +235,6 @@ static bool is_importable(struct import *import, const struct znode_copy *znode,
 {
     arena_reset(&import->scratch);
     stored->path = znode->path;
-    import->has_acls = import->has_acls || import_is_protected(znode);
     if (!fits(import, znode->path, "path", znode->path.size, ZNODE_PATH_MAX) ||
         !fits(import, znode->path, "data", znode->data.size, data_max_of(import, znode)))
         return false;
@@ -450,7 +447,6 @@ static int check(struct import *import)
            ". Problems: %" PRIu64 ".\n",
            import->copied, import->data_bytes, import->ephemerals, import->problems);
     if (import->status) return import->status;
-    if (import->has_acls) import_warn_if_open(&import->args, import->target.client);
     return import->problems ? EXIT_REJECTED : EXIT_DONE;
 }
 
@@ -465,7 +461,6 @@ static int run(struct import *import)
         printf("Imported %" PRIu64 " znodes with %" PRIu64
                " bytes of data. Ephemeral znodes left out: %" PRIu64 ".\n",
                import->copied, import->data_bytes, import->ephemerals);
-        if (import->has_acls) import_warn_if_open(&import->args, import->target.client);
         return EXIT_DONE;
     }
     int status = import->status ? import->status : report_source_failure(import);

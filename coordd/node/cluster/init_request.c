@@ -53,6 +53,12 @@ bool init_request_admit(struct node *node, struct call *call)
             "it joins");
         return false;
     }
+    char refusal[512];
+    if (!open_ports_allow_start(node, refusal, sizeof refusal)) {
+        struct answer answer = {.outcome = OUTCOME_CHANGE_REFUSED, .detail = slice_text(refusal)};
+        pending_reply(node->pending, call, &answer, 0);
+        return false;
+    }
     renew(node, call);
     return true;
 }

@@ -62,6 +62,18 @@ struct slice symptoms_of(struct node *node, uint64_t id)
     return member ? arena_copy(&node->turn, buffer_slice(&member->report)) : (struct slice){0};
 }
 
+bool symptoms_last_of(struct node *node, uint64_t id, struct slice *report)
+{
+    const struct member_symptoms *members = node->cluster.symptoms.members;
+    *report = (struct slice){0};
+    for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
+        if (members[i].node != id) continue;
+        *report = arena_copy(&node->turn, buffer_slice(&members[i].report));
+        return true;
+    }
+    return false;
+}
+
 void symptoms_publish(struct node *node, const struct symptom_report *report)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);

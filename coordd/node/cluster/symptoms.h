@@ -27,6 +27,8 @@ void symptoms_publish(struct node *node, const struct symptom_report *report);
 void symptoms_receive(struct node *node, uint64_t from, const struct wire_symptoms *wire);
 /* Returns a member's encoded report for this turn. It is empty if there is no recent one. */
 struct slice symptoms_of(struct node *node, uint64_t id);
+/* The same for the last report of any age. Returns false if the member has never reported. */
+bool symptoms_last_of(struct node *node, uint64_t id, struct slice *report);
 /* Replaces a follower's counts with the leader's if it has them, because only the leader knows which members lag. */
 void symptoms_adopt_counts(const struct node *node, uint64_t counts[FINDING_CODES]);
 void symptoms_free(struct node *node);

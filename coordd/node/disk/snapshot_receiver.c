@@ -167,6 +167,7 @@ void snapshot_receiver_install(struct node *node)
     raft_install(node->raft, &base);
     node_state_replaced(node);
     applying_start_at(node, place.index, place.term);
+    open_ports_begin(node);
     entry_time_follow(node, place.time_ms);
     node->view.first_index = place.index + 1;
     node->view.snapshots++;

@@ -15,6 +15,7 @@
 #include "coordd/node/request/access/jwt_callers.h"
 #include "coordd/node/request/handoffs/known_ttls.h"
 #include "coordd/node/request/loss_probe.h"
+#include "coordd/node/request/access/open_ports.h"
 #include "coordd/node/request/places.h"
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/handoffs/presence.h"
@@ -56,6 +57,7 @@ struct request_module {
     struct history_care history_care;
     struct history_space history_space;
     struct denied_waits denied_waits;
+    struct open_ports open_ports;
     struct jwt_callers jwt_callers;
     struct journal_writer journal_writer;
     struct suspension suspension;

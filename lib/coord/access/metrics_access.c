@@ -1,35 +1,8 @@
 #include "coord/access/metrics_access.h"
 
-#include "base/check.h"
 #include "coord/access/access.h"
 
 #define METRICS_PATH "/metrics"
-
-/* A wider rule such as `*` allows reading the metrics, but it does not protect them. */
-static bool names_metrics(struct slice policy, struct arena *arena)
-{
-    struct policy_row row;
-    CHECK(record_decode(&policy_row_record, &row, policy, arena));
-    const struct access_rule *rules = row.rules.items;
-    for (size_t i = 0; i < row.rules.count; i++)
-        if (slice_starts_with(rules[i].path, SLICE(METRICS_PATH))) return true;
-    return false;
-}
-
-bool metrics_are_protected(struct rows *rows)
-{
-    struct arena arena = {0};
-    struct key from = key_of(KEY_POLICY);
-    struct slice key, value;
-    bool named = false;
-    if (!access_is_on(rows)) return false;
-    while (!named && rows_next(rows, &from, 1, &key, &value)) {
-        named = names_metrics(value, &arena);
-        arena_reset(&arena);
-    }
-    arena_free(&arena);
-    return named;
-}
 
 static void allow(struct apply *apply, const void *args)
 {

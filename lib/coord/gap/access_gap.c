@@ -1,6 +1,9 @@
 /* See access_gap.h. */
 #include "coord/gap/access_gap.h"
 
+#include "base/buffer.h"
+#include "coord/level.h"
+
 const char *const client_port_names[CLIENT_PORTS] = {"http", "etcd", "zookeeper"};
 static const unsigned served_data[CLIENT_PORTS] = {DATA_ALL, DATA_KEYS, DATA_ZNODES};
 
@@ -10,9 +13,7 @@ enum protection access_gap_protection(const struct port_settings *settings, enum
     if (addresses->tls && settings->requires_certificate) return PROTECTION_CERTIFICATE;
     if (port == PORT_ZOOKEEPER && (addresses->plain || addresses->tls) && settings->zookeeper_requires_auth)
         return PROTECTION_REQUIRED_AUTH;
-    /* In etcd and ZooKeeper, a CA makes certificates mandatory. HTTP clients never had that protection. */
-    return port != PORT_HTTP && addresses->tls && settings->client_ca ? PROTECTION_CLIENT_CA
-                                                                      : PROTECTION_NONE;
+    return PROTECTION_NONE;
 }
 
 /* Under access control, the etcd port applies the policy `anonymous` as the other ports do. */
@@ -45,53 +46,115 @@ static enum protection bypassed(const struct access_facts *facts, enum client_po
     enum protection found = stronger(access_gap_protection(&facts->settings, port), facts->elsewhere[port]);
     if (port == PORT_ETCD && facts->etcd_auth) found = stronger(found, PROTECTION_ETCD_USERS);
     if (port == PORT_ZOOKEEPER && facts->bypasses_acl[open]) found = stronger(found, PROTECTION_ACLS);
-    return found == PROTECTION_CLIENT_CA && facts->access_control ? PROTECTION_NONE : found;
+    return found;
 }
 
-static const char *closing_setting(const struct access_facts *facts, const struct access_gap *gap)
+/* Without access control, the HTTP port would bypass every ACL, so `bypasses_acl` shows whether the tree has one. */
+static enum closure closure_of(const struct access_facts *facts, enum client_port port)
 {
-    bool by_certificate =
-        gap->protection == PROTECTION_CLIENT_CA || gap->protection == PROTECTION_CERTIFICATE;
-    if (by_certificate && facts->settings.client_ca && !facts->settings.ports[gap->open_port].plain)
-        return "--tls-client-auth required";
-    if (gap->protection == PROTECTION_REQUIRED_AUTH && gap->open_port == PORT_ZOOKEEPER)
-        return "--zookeeper-require-auth";
-    return facts->access_control ? "a narrower anonymous policy" : "--admin-token-file";
+    const struct port_settings *settings = &facts->settings;
+    const struct port_addresses *addresses = &settings->ports[port];
+    if (facts->access_control || !open_data(facts, port)) return CLOSURE_NONE;
+    if (addresses->tls && settings->client_ca && !settings->requires_certificate)
+        return CLOSURE_OPTIONAL_CERTIFICATE;
+    bool remote = addresses->remote_plain || (addresses->remote_tls && !settings->requires_certificate);
+    bool has_acls = port == PORT_ZOOKEEPER && facts->bypasses_acl[PORT_HTTP];
+    return remote && !has_acls ? CLOSURE_NETWORK : CLOSURE_NONE;
 }
 
 struct access_gap access_gap_find(const struct access_facts *facts, enum client_port port)
 {
-    const struct port_addresses *addresses = &facts->settings.ports[port];
-    struct access_gap gap = {.open_port = port};
-    if (addresses->gap_accepted) return gap;
-    gap.is_exposed =
-        !facts->access_control && open_data(facts, port) &&
-        (addresses->remote_plain || (addresses->remote_tls && !facts->settings.requires_certificate));
-    for (unsigned i = 0; i < CLIENT_PORTS; i++) {
-        enum client_port other = (port + i) % CLIENT_PORTS;
-        enum protection protection = bypassed(facts, port, other);
-        if (protection <= gap.protection) continue;
-        gap.protection = protection;
-        gap.protected_port = other;
+    struct access_gap gap = {.port = port, .access_control = facts->access_control};
+    if (facts->settings.ports[port].gap_accepted) return gap;
+    gap.closure = closure_of(facts, port);
+    if (gap.closure) gap.withheld = DATA_ALL | DATA_STATUS;
+    for (enum client_port other = PORT_HTTP; other < CLIENT_PORTS; other++) {
+        gap.bypassed[other] = bypassed(facts, port, other);
+        if (gap.bypassed[other]) gap.withheld |= served_data[other];
     }
-    if (gap.protection) gap.setting = closing_setting(facts, &gap);
+    if (facts->may_bypass_acl[port]) gap.undecided = open_data(facts, port) & DATA_ZNODES & ~gap.withheld;
     return gap;
 }
 
-struct slice access_gap_describe(const struct access_gap *gap, struct arena *arena)
+/* --- messages --- */
+
+static const char *const titles[CLIENT_PORTS] = {"HTTP", "etcd", "ZooKeeper"};
+
+static struct slice describe_bypass(const struct access_gap *gap, unsigned data, struct arena *arena)
 {
-    static const char *const titles[CLIENT_PORTS] = {"HTTP", "etcd", "ZooKeeper"};
-    static const char *const demands[PROTECTIONS] = {
-        [PROTECTION_CLIENT_CA] = "has a CA for client certificates",
-        [PROTECTION_ACLS] = "protects the same data with ACLs",
+    static const char *const objects[CLIENT_PORTS] = {"any data", "keys or backups", "znodes or backups"};
+    static const char *const reasons[PROTECTIONS] = {
+        [PROTECTION_NONE] = "may protect them with ACLs",
+        [PROTECTION_ACLS] = "protects znodes with ACLs",
         [PROTECTION_ETCD_USERS] = "has user authentication enabled",
-        [PROTECTION_REQUIRED_AUTH] = "requires authentication for the same data",
-        [PROTECTION_CERTIFICATE] = "requires a client certificate for the same data"};
-    bool same_port = gap->open_port == gap->protected_port && gap->protection >= PROTECTION_REQUIRED_AUTH;
+        [PROTECTION_REQUIRED_AUTH] = "has --zookeeper-require-auth on some node",
+        [PROTECTION_CERTIFICATE] = "requires a client certificate on some address"};
+    enum client_port other = PORT_HTTP;
+    while (other < PORT_ZOOKEEPER && !(gap->bypassed[other] && served_data[other] & data)) other++;
+    return arena_printf(
+        arena, "the %s port must not serve %s to clients without credentials, because the %s port %s",
+        titles[gap->port], objects[other], titles[other], reasons[gap->bypassed[other]]);
+}
+
+static struct slice describe_cause(const struct access_gap *gap, unsigned data, struct arena *arena)
+{
+    if (gap->closure == CLOSURE_NETWORK)
+        return arena_printf(arena, "the %s port listens on a network, but requires no credentials",
+                            titles[gap->port]);
+    if (gap->closure == CLOSURE_OPTIONAL_CERTIFICATE)
+        return arena_printf(arena, "the %s port has --tls-client-ca, but requires no certificate or token",
+                            titles[gap->port]);
+    return describe_bypass(gap, data, arena);
+}
+
+static const char *remedy_of(const struct access_gap *gap)
+{
+    if (gap->access_control)
+        return "give the clients credentials and remove that data from the policy anonymous";
+    if (gap->closure == CLOSURE_OPTIONAL_CERTIFICATE)
+        return "set --tls-client-auth required or --admin-token-file";
+    if (gap->port == PORT_ZOOKEEPER) return "set --zookeeper-require-auth or --admin-token-file";
+    return "turn on access control with --admin-token-file";
+}
+
+static struct slice describe(const struct access_gap *gap, unsigned data, struct slice ports,
+                             struct arena *arena)
+{
+    struct slice cause = describe_cause(gap, data, arena);
     return arena_printf(arena,
-                        "serves clients without credentials on its %s port, although the %s port%s %s. Close "
-                        "the gap with %s.",
-                        titles[gap->open_port], titles[gap->protected_port],
-                        same_port ? " of another address or member" : "", demands[gap->protection],
-                        gap->setting);
+                        "%.*s; %s, or, if only trusted clients can connect, set --accept-access-gap %.*s",
+                        SLICE_ARGS(cause), remedy_of(gap), SLICE_ARGS(ports));
+}
+
+struct slice access_gap_describe(const struct access_gap *gap, unsigned data, struct arena *arena)
+{
+    return describe(gap, data, slice_text(client_port_names[gap->port]), arena);
+}
+
+/* The message names the whole value of the setting, so that one more start succeeds. */
+const char *access_gap_refusal(const struct access_facts *facts, bool upgrades, struct arena *arena)
+{
+    struct access_gap first = {0};
+    struct buffer ports = {0};
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
+        struct access_gap gap = access_gap_find(facts, port);
+        bool refuses = gap.closure || (upgrades && gap.withheld);
+        if (refuses && !first.withheld) first = gap;
+        if (refuses || facts->settings.ports[port].gap_accepted)
+            buffer_printf(&ports, "%s%s", ports.size ? "," : "", client_port_names[port]);
+    }
+    struct slice text =
+        first.withheld ? describe(&first, DATA_ALL, buffer_slice(&ports), arena) : (struct slice){0};
+    buffer_free(&ports);
+    if (text.size && !first.closure)
+        text = arena_printf(arena, "the previous version served clients that this one would deny: %.*s",
+                            SLICE_ARGS(text));
+    return (const char *)text.data;
+}
+
+/* A cluster that has only just been created is still at the oldest level. */
+bool access_gap_was_open_at(uint64_t level)
+{
+    enum { GAPS_CLOSED_LEVEL = 11 };
+    return level > LEVEL_OLDEST && level < GAPS_CLOSED_LEVEL;
 }

@@ -1,4 +1,4 @@
-/* An access gap is a port that gives a client without credentials what another port or address protects. */
+/* An access gap is a port that would give a client without credentials what the operator has not chosen to share. */
 #ifndef COORDD_COORD_GAP_ACCESS_GAP_H
 #define COORDD_COORD_GAP_ACCESS_GAP_H
 
@@ -6,11 +6,10 @@
 
 /* Members exchange the values of these two enums, so only append to them. */
 enum client_port { PORT_HTTP, PORT_ETCD, PORT_ZOOKEEPER, CLIENT_PORTS };
-/* What protects a port apart from access control, which covers all ports alike. The highest value is reported. */
+/* What protects a port apart from access control, which covers all ports alike. */
 enum protection {
     PROTECTION_NONE,
-    PROTECTION_CLIENT_CA, /* It protects nothing by itself, although the same setting does in etcd. */
-    PROTECTION_ACLS,
+    PROTECTION_ACLS = 2,
     PROTECTION_ETCD_USERS,
     PROTECTION_REQUIRED_AUTH,
     PROTECTION_CERTIFICATE,
@@ -30,7 +29,8 @@ struct port_settings {
     bool client_ca, requires_certificate, zookeeper_requires_auth;
 };
 
-enum { DATA_KEYS = 1, DATA_ZNODES = 2, DATA_OTHER = 4, DATA_ALL = 7 };
+/* The kinds of data. The cluster's status is no client's data, so only a closed port withholds it. */
+enum { DATA_KEYS = 1, DATA_ZNODES = 2, DATA_OTHER = 4, DATA_ALL = 7, DATA_STATUS = 8 };
 
 struct access_facts {
     struct port_settings settings;
@@ -38,21 +38,32 @@ struct access_facts {
     bool access_control, etcd_auth;
     unsigned anonymous_data; /* The kinds of data on which the policies give a right to every client. */
     bool anonymous_backups;
-    bool bypasses_acl
-        [CLIENT_PORTS]; /* With those rights, the port allows what the ACL of some znode denies. */
+    /* With those rights, the port would allow what the ACL of some znode denies, or that is not known yet. */
+    bool bypasses_acl[CLIENT_PORTS], may_bypass_acl[CLIENT_PORTS];
 };
 
+/* Why a port serves nothing at all to clients without credentials. */
+enum closure { CLOSURE_NONE, CLOSURE_NETWORK, CLOSURE_OPTIONAL_CERTIFICATE };
+
+/* A struct of zeroes describes a port that withholds nothing. */
 struct access_gap {
-    enum protection protection; /* PROTECTION_NONE if there is no gap. */
-    enum client_port open_port, protected_port;
-    const char *setting; /* A literal that names what closes the gap. */
-    bool is_exposed;     /* With or without a gap, other machines have full access without credentials. */
+    enum client_port port;
+    enum closure closure;
+    enum protection bypassed[CLIENT_PORTS]; /* The protection of each port whose data this one would serve. */
+    unsigned withheld;  /* The kinds of data that clients without credentials do not get. */
+    unsigned undecided; /* Further kinds, for which the search for ACLs has not ended. */
+    bool access_control;
 };
 
 enum protection access_gap_protection(const struct port_settings *settings, enum client_port port);
-/* Decides whether `port` is the open end of a gap that the operator has not accepted. */
+/* A port whose gap the operator has accepted withholds nothing. */
 struct access_gap access_gap_find(const struct access_facts *facts, enum client_port port);
-/* The result continues a sentence that begins with the node's name, and ends with a zero byte. */
-struct slice access_gap_describe(const struct access_gap *gap, struct arena *arena);
+/* Explains why the port withholds some of `data`, and names both remedies. The result ends with a zero byte. */
+struct slice access_gap_describe(const struct access_gap *gap, unsigned data, struct arena *arena);
+/* Returns why a node with these facts must not start, or NULL. A closed port is always a reason. Any other gap is one
+ * only during an upgrade, because the earlier version has served the clients that would now be denied. */
+const char *access_gap_refusal(const struct access_facts *facts, bool upgrades, struct arena *arena);
+/* Whether data at this cluster feature level was last served by a version that left gaps open. */
+bool access_gap_was_open_at(uint64_t level);
 
 #endif

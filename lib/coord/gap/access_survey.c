@@ -1,10 +1,11 @@
 /* See access_survey.h. */
 #include "coord/gap/access_survey.h"
 
-#include "coord/access/access.h"
+#include "base/hash.h"
+#include "coord/access/backup_access.h"
 #include "coord/access/rule_set.h"
 #include "coord/budget.h"
-#include "coord/codec/record_bounds.h"
+#include "coord/event.h"
 #include "coord/primitive/backup.h"
 #include "coord/primitive/znode/znode_acl.h"
 #include "coord/primitive/znode/znode_tree.h"
@@ -32,12 +33,20 @@ static unsigned data_of(const struct identity *identity)
 }
 
 /* A client that may turn access control off can get all rights. */
-static const struct identity *anonymous_rights(struct apply *apply)
+static const struct identity *anonymous_rights(struct apply *apply, const struct access_facts *facts)
 {
+    static const struct caller anonymous = {.kind = CALLER_NOBODY};
     static const struct identity unrestricted = {.all = true};
-    if (!access_is_on(apply->rows)) return &unrestricted;
+    if (!facts->access_control) return &unrestricted;
+    apply->caller = &anonymous;
     const struct identity *identity = access_identity(apply);
     return identity_may(identity, MAY_OPERATE, SLICE("/auth"), false) ? &unrestricted : identity;
+}
+
+static bool may_back_up(struct apply *apply, const struct identity *identity)
+{
+    return identity_may(identity, MAY_OPERATE, SLICE("/cluster"), false) ||
+           backup_access_admits(apply, operation_backup);
 }
 
 /* --- ACLs --- */
@@ -53,7 +62,7 @@ static bool protects_children(struct slice acl)
     return !znode_acl_allows(acl, (struct list){0}, ZNODE_MAY_DELETE);
 }
 
-bool access_survey_acl_restricts(struct slice acl)
+static bool restricts(struct slice acl)
 {
     return !znode_acl_is_public(acl) || protects_children(acl);
 }
@@ -61,9 +70,7 @@ bool access_survey_acl_restricts(struct slice acl)
 /* An ACL also hides the names of a znode's children, which a list of the HTTP API shows. */
 static bool is_bypassed(const struct znode *znode, struct reach reach)
 {
-    if (!access_survey_acl_restricts(znode->acl) ||
-        slice_is(znode->path, znode_built_in[ZNODE_BUILT_IN_CONFIG]))
-        return false;
+    if (!restricts(znode->acl) || slice_is(znode->path, znode_built_in[ZNODE_BUILT_IN_CONFIG])) return false;
     struct long_key object;
     struct slice below = znode_object(&object, znode->path);
     if (znode->path.size > 1) below = long_key_byte(&object, '/');
@@ -72,29 +79,28 @@ static bool is_bypassed(const struct znode *znode, struct reach reach)
            (reach.backups || identity_may_some(reach.identity, MAY_READ, below));
 }
 
-static void continue_at(struct acl_search *search, struct slice key)
+static void continue_at(struct acl_search *search, struct slice name)
 {
     search->next.size = 0;
-    buffer_add_slice(&search->next, slice_skip(key, 1));
+    buffer_add_slice(&search->next, name);
 }
 
-/* Returns false if the last pass has found nothing, and nothing has changed since it began. */
-static bool begin_pass(struct acl_search *search, struct rows *rows)
+static void pause_at(struct acl_search *search, const struct znode *znode)
 {
-    struct znode_totals totals = znode_totals_of(rows);
-    struct tree_version version = {totals.zxid, totals.znodes, access_revision(rows)};
-    if (!search->found && memcmp(&version, &search->version, sizeof version) == 0) return false;
-    search->version = version;
+    struct long_key key;
+    continue_at(search, slice_skip(znode_key(&key, KEY_ZNODE, znode->path), 1));
+    search->running = search->found = search->found_in_pass = true;
+}
+
+static void restart(struct acl_search *search)
+{
     search->next.size = 0;
     search->found_in_pass = false;
     search->running = true;
-    return true;
 }
 
-/* Returns true if `found` is up to date. */
-static bool search_step(struct acl_search *search, struct apply *apply, struct reach reach)
+static void search_step(struct acl_search *search, struct apply *apply, struct reach reach)
 {
-    if (!search->running && !begin_pass(search, apply->rows)) return true;
     uint64_t limit = apply->bytes_moved + MOVED_DEFER;
     struct long_key from;
     struct slice key, value;
@@ -103,55 +109,127 @@ static bool search_step(struct acl_search *search, struct apply *apply, struct r
         struct znode znode;
         znode_load_by_key(apply, key, &znode);
         if (is_bypassed(&znode, reach)) {
-            continue_at(search, znode_key(&from, KEY_ZNODE, znode.path));
-            search->found = search->found_in_pass = true;
-            return true;
+            pause_at(search, &znode);
+            return;
         }
         if (count == ACCESS_SURVEY_STEP_ZNODES || budget_moved_over(apply, limit)) {
-            continue_at(search, long_key_slice(&from));
-            return false;
+            continue_at(search, slice_skip(long_key_slice(&from), 1));
+            return;
         }
     }
-    search->running = false;
-    search->found = search->found_in_pass;
-    return !search->found;
+    search->running = search->found = search->found_in_pass;
+    if (search->found) restart(search);
 }
 
-static bool survey_port(struct acl_search *search, struct apply *apply, const struct identity *identity,
-                        struct access_facts *facts, enum client_port port)
+/* An import writes znodes without events, so it needs a new pass. */
+static void follow_entry(struct acl_search *search, struct apply *apply, const struct apply *entry,
+                         struct reach reach)
 {
-    bool settled = true;
-    facts->bypasses_acl[port] = true;
-    if (access_gap_find(facts, port).protection == PROTECTION_ACLS)
-        settled = search_step(search, apply, (struct reach){identity, facts->anonymous_backups});
-    else
-        *search = (struct acl_search){.next = search->next};
-    facts->bypasses_acl[port] = search->found;
-    return settled;
+    if (search->found_in_pass) return;
+    if (znode_totals_of(apply->rows).import) restart(search);
+    for (const struct event *event = entry->events.first; event; event = event->link.next) {
+        struct znode znode;
+        if (event->primitive != &znode_primitive ||
+            (event->kind->code != ZNODE_CREATED && event->kind->code != ZNODE_ACL_CHANGED) ||
+            !znode_load(apply, slice_skip(event->path, strlen(ZNODE_PREFIX)), &znode) ||
+            !is_bypassed(&znode, reach))
+            continue;
+        pause_at(search, &znode);
+        return;
+    }
+}
+
+static bool depends_on_acls(struct access_facts facts, enum client_port searched)
+{
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
+        facts.bypasses_acl[searched] = false;
+        unsigned withheld = access_gap_find(&facts, port).withheld;
+        facts.bypasses_acl[searched] = true;
+        if (access_gap_find(&facts, port).withheld != withheld) return true;
+    }
+    return false;
 }
 
 /* --- steps --- */
 
-/* The etcd port reveals znodes only in a backup. */
-bool access_survey_step(struct access_survey *survey, struct rows *rows, struct access_facts *facts)
+struct step {
+    struct apply reading;
+    const struct apply *entry;
+    struct access_facts *facts;
+    bool rechecks;
+};
+
+static void survey_port(struct acl_search *search, struct step *step, const struct identity *identity,
+                        enum client_port port)
 {
-    static const struct caller anonymous = {.kind = CALLER_NOBODY};
+    struct access_facts *facts = step->facts;
+    struct reach reach = {identity, facts->anonymous_backups};
+    uint64_t rights = hash_bytes(HASH_BEGIN, identity->rules) << 3 | 4 | identity->all << 1 | reach.backups;
+    if (!depends_on_acls(*facts, port)) {
+        *search = (struct acl_search){.next = search->next};
+    } else if (search->rights != rights) {
+        search->rights = rights;
+        restart(search);
+    } else if (step->entry && step->entry->saved_acl) {
+        follow_entry(search, &step->reading, step->entry, reach);
+    }
+    if (search->running && (!search->found || step->rechecks)) search_step(search, &step->reading, reach);
+    facts->bypasses_acl[port] = search->found;
+    facts->may_bypass_acl[port] = search->running && !search->found;
+}
+
+/* The etcd port reveals znodes only in a backup. */
+static void run_step(struct access_survey *survey, struct rows *rows, struct step step)
+{
     static const struct identity no_rights;
+    struct access_facts *facts = step.facts;
     struct arena arena = {0};
-    struct apply apply;
-    apply_begin(&apply, rows, &arena, 0, 0, 0);
-    apply.caller = &anonymous;
-    const struct identity *rights = anonymous_rights(&apply);
-    facts->access_control = access_is_on(rows);
+    apply_begin(&step.reading, rows, &arena, 0, 0, 0);
+    facts->access_control = survey->assumes_access_control || access_is_on(rows);
     facts->etcd_auth = access_is_on_for_etcd(rows);
+    const struct identity *rights = anonymous_rights(&step.reading, facts);
     facts->anonymous_data = data_of(rights);
-    facts->anonymous_backups =
-        rights->all ||
-        access_admits(&apply, operation_backup, record_with_defaults(operation_backup->args, &arena));
-    bool settled = survey_port(&survey->http, &apply, rights, facts, PORT_HTTP);
-    settled &= survey_port(&survey->etcd, &apply, &no_rights, facts, PORT_ETCD);
+    facts->anonymous_backups = may_back_up(&step.reading, rights);
+    survey_port(&survey->http, &step, rights, PORT_HTTP);
+    survey_port(&survey->etcd, &step, &no_rights, PORT_ETCD);
     arena_free(&arena);
-    return settled;
+}
+
+void access_survey_update(struct access_survey *survey, struct rows *rows, const struct apply *entry,
+                          struct access_facts *facts)
+{
+    run_step(survey, rows, (struct step){.entry = entry, .facts = facts});
+}
+
+void access_survey_recheck(struct access_survey *survey, struct rows *rows, struct access_facts *facts)
+{
+    run_step(survey, rows, (struct step){.facts = facts, .rechecks = true});
+}
+
+bool access_survey_is_undecided(const struct access_facts *facts)
+{
+    return facts->may_bypass_acl[PORT_HTTP] || facts->may_bypass_acl[PORT_ETCD];
+}
+
+const char *access_survey_refusal(struct access_survey *survey, struct rows *rows, struct access_facts *facts,
+                                  struct arena *arena)
+{
+    bool upgrades = rows && access_gap_was_open_at(level_of(rows));
+    if (!rows) {
+        facts->access_control = survey->assumes_access_control;
+        facts->anonymous_data = facts->access_control ? 0 : DATA_ALL;
+        return access_gap_refusal(facts, false, arena);
+    }
+    do {
+        access_survey_update(survey, rows, NULL, facts);
+    } while (access_survey_is_undecided(facts) &&
+             (upgrades || access_gap_find(facts, PORT_ZOOKEEPER).closure));
+    return access_gap_refusal(facts, upgrades, arena);
+}
+
+void access_survey_forget(struct access_survey *survey)
+{
+    survey->http.rights = survey->etcd.rights = 0;
 }
 
 void access_survey_free(struct access_survey *survey)

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/event.h"
+#include "coord/gap/gap_denial.h"
 #include "coord/level.h"
 #include "coord/legacy/details.h"
 #include "coord/codec/number_text.h"
@@ -241,7 +242,9 @@ static uint64_t read_older(struct apply *apply, const struct list_args *args, st
         /* A node may record an event late, after entries with newer times. */
         if (entry->revision <= args->since || (too_old && !entry->noted_ms)) return 0;
         if (too_old || too_new || (args->kind && entry->kind != args->kind) ||
-            !is_within(entry->path, args->path))
+            !is_within(entry->path, args->path) ||
+            (entry->kind == JOURNAL_ACTION &&
+             gap_hides(gap_of_caller(apply->rows, apply->caller), entry->path)))
             continue;
         journal_load(apply, newest, number, entry);
         return number;

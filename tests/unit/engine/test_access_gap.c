@@ -1,41 +1,47 @@
 // links: lib
-/* Which ports count as exposed to other machines. tests/zookeeper/test_secured_ports.py checks the gaps on real nodes. */
+/* Which ports are closed, and when a node refuses to start. tests/zookeeper/test_secured_ports.py checks real nodes. */
 #include "coord/gap/access_gap.h"
 #include "tests/unit/cmocka_all.h"
+
+#include <string.h>
 
 static const struct access_facts without_access_control = {.anonymous_data = DATA_ALL,
                                                            .anonymous_backups = true};
 
-static void required_certificates_expose_nothing(void **state)
+static void required_certificates_protect_only_tls_addresses(void **state)
 {
     (void)state;
     struct access_facts facts = without_access_control;
     facts.settings.ports[PORT_HTTP] = (struct port_addresses){.tls = true, .remote_tls = true};
-    assert_true(access_gap_find(&facts, PORT_HTTP).is_exposed);
-    assert_int_equal(access_gap_find(&facts, PORT_HTTP).protection, PROTECTION_NONE);
+    assert_int_equal(access_gap_find(&facts, PORT_HTTP).closure, CLOSURE_NETWORK);
     facts.settings.client_ca = facts.settings.requires_certificate = true;
-    assert_false(access_gap_find(&facts, PORT_HTTP).is_exposed);
+    assert_int_equal(access_gap_find(&facts, PORT_HTTP).withheld, 0);
 
     facts.settings.ports[PORT_HTTP].plain = true;
-    assert_false(access_gap_find(&facts, PORT_HTTP).is_exposed);
-    assert_int_equal(access_gap_find(&facts, PORT_HTTP).protection, PROTECTION_CERTIFICATE);
+    assert_int_equal(access_gap_find(&facts, PORT_HTTP).withheld, DATA_ALL);
+    facts.settings.ports[PORT_HTTP].remote_plain = true;
+    assert_int_equal(access_gap_find(&facts, PORT_HTTP).closure, CLOSURE_NETWORK);
 }
 
-static void the_open_port_is_named_instead_of_the_reachable_one(void **state)
+static void a_gap_stops_only_an_upgrade(void **state)
 {
     (void)state;
+    struct arena arena = {0};
     struct access_facts facts = without_access_control;
     facts.etcd_auth = facts.settings.ports[PORT_HTTP].plain = true;
     facts.settings.ports[PORT_ETCD] = (struct port_addresses){.plain = true, .remote_plain = true};
-    assert_false(access_gap_find(&facts, PORT_ETCD).is_exposed);
-    assert_int_equal(access_gap_find(&facts, PORT_HTTP).protected_port, PORT_ETCD);
+    facts.settings.ports[PORT_ZOOKEEPER].gap_accepted = true;
+    assert_int_equal(access_gap_find(&facts, PORT_HTTP).withheld, DATA_KEYS);
+    assert_null(access_gap_refusal(&facts, false, &arena));
+    assert_non_null(strstr(access_gap_refusal(&facts, true, &arena), "--accept-access-gap http,zookeeper"));
+    arena_free(&arena);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(required_certificates_expose_nothing),
-        cmocka_unit_test(the_open_port_is_named_instead_of_the_reachable_one),
+        cmocka_unit_test(required_certificates_protect_only_tls_addresses),
+        cmocka_unit_test(a_gap_stops_only_an_upgrade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

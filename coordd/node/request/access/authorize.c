@@ -4,7 +4,6 @@
 
 #include "api/call/problem.h"
 #include "coord/access/configuration_rights.h"
-#include "coord/access/metrics_access.h"
 #include "coord/access/auth.h"
 #include "coord/primitive/backup.h"
 #include "coord/issuer/issuer.h"
@@ -23,6 +22,7 @@
 bool authorize_applies(const struct node *node, const struct caller *caller)
 {
     const struct authorization *authorization = &node->request.authorization;
+    if (caller && caller->gap && caller->gap->withheld) return true;
     return authorization->on || (authorization->on_for_etcd && caller && caller->via_etcd);
 }
 
@@ -163,6 +163,7 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
 {
     struct apply apply;
     if (call->work.admitted || is_checked_later(call)) return false;
+    if (open_ports_need_read_index(node, call)) return true;
     /* A follower may not have learned yet that access control is on. cluster_request.c asks the leader. */
     if (!authorize_applies(node, call->work.caller))
         return call->work.caller && !node->leader.term && is_sensitive(call) &&
@@ -222,7 +223,6 @@ void authorize_refresh(struct node *node)
             {"hint", "start it with --admin-token-file"});
     authorization->on_for_etcd = access_is_on_for_etcd(node->rows);
     authorization->needs_callers = access_needs_callers(node->rows);
-    authorization->metrics_protected = metrics_are_protected(node->rows);
     authorization->on = on;
     authorization->changed = changed;
     authorization->compared_session = 0;
@@ -233,6 +233,7 @@ void authorize_refresh(struct node *node)
 void authorize_tick(struct node *node)
 {
     authorize_refresh(node);
+    open_ports_turn(node);
     denied_waits_tick(node);
     report_admins(node);
     activate(node);

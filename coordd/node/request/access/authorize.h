@@ -9,14 +9,13 @@ struct node;
 
 struct authorization {
     bool on, on_for_etcd, needs_callers;
-    bool metrics_protected;
     uint64_t changed;          /* The newest entry that changed a permission. */
     bool begun, proposed;      /* The progress of turning access control on for this node's admin token. */
     struct admin_ids admins;   /* The admin tokens that this node accepts. */
     uint64_t compared_session; /* The session in which they were last compared with the state, or 0. */
 };
 
-/* Like access_applies, without reading the state. */
+/* Whether access_admits can deny a request of this caller. It does not read the state. */
 bool authorize_applies(const struct node *node, const struct caller *caller);
 /* Looks up the caller's name for the audit log, if the operation is audited. */
 void authorize_identify(struct node *node, struct call *call);

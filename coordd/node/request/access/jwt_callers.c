@@ -67,6 +67,7 @@ static void set_caller(struct node *node, struct call *call, struct slice proof,
     *caller = *call->request.caller;
     caller->jwt = (struct slice){0};
     caller->refusal = refusal;
+    caller->gap = call->work.caller->gap;
     if (!refusal) {
         caller->kind = CALLER_JWT;
         caller->key = arena_copy(&call->arena, proof);

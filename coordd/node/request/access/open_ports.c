@@ -1,8 +1,15 @@
 /* See open_ports.h. */
 #include "coordd/node/request/access/open_ports.h"
 
+#include "coord/gap/gap_denial.h"
+#include "coord/primitive/backup.h"
 #include "coordd/node/context.h"
 #include "coordd/process/log.h"
+#include "coordd/watch/watch.h"
+
+#include <stdio.h>
+
+/* --- the other members --- */
 
 /* A gap can also lie between the ports of two members. The fields of a report are fixed, so a member announces its
  * settings in a symptom whose code is no problem's. The detail has one digit for each port, an enum protection. */
@@ -14,7 +21,7 @@ static void announce_protection(struct node *node, struct symptom_report *report
     for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++)
         digits[port] = (char)('0' + access_gap_protection(&node->settings.ports, port));
     if (strspn(digits, "0") < CLIENT_PORTS)
-        symptom_add(report, &node->turn, FINDING_ACCESS_GAP, slice_text(digits))->code =
+        symptom_add(report, &node->turn, FINDING_PORT_CLOSED, slice_text(digits))->code =
             SLICE(PROTECTION_CODE);
 }
 
@@ -22,57 +29,211 @@ static void add_protection(struct access_facts *facts, struct slice digits)
 {
     for (size_t port = 0; port < CLIENT_PORTS && port < digits.size; port++) {
         unsigned protection = (unsigned)digits.data[port] - '0';
-        if (protection < PROTECTIONS && protection > facts->elsewhere[port])
+        if (protection >= PROTECTION_REQUIRED_AUTH && protection < PROTECTIONS &&
+            protection > facts->elsewhere[port])
             facts->elsewhere[port] = protection;
     }
 }
 
-static void collect_protection(struct node *node, struct access_facts *facts)
+/* A member's protection still counts while that member is down. Returns true if every other member has reported. */
+static bool collect_protection(struct node *node, struct access_facts *facts)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
+    bool complete = true;
+    memset(facts->elsewhere, 0, sizeof facts->elsewhere);
     for (size_t i = 0; i < config->member_count; i++) {
-        struct list list =
-            symptom_report_decode(symptoms_of(node, config->members[i].node), &node->turn).symptoms;
+        struct slice report;
+        if (config->members[i].node == node->identity.node) continue;
+        complete &= symptoms_last_of(node, config->members[i].node, &report);
+        struct list list = symptom_report_decode(report, &node->turn).symptoms;
         const struct symptom *symptoms = list.items;
         for (size_t k = 0; k < list.count; k++)
             if (slice_is(symptoms[k].code, PROTECTION_CODE)) add_protection(facts, symptoms[k].detail);
     }
+    return complete;
 }
 
-/* An optional certificate alone protects no data, so only the diagnosis reports it. */
+/* --- the gaps --- */
+
+static struct open_ports *prepared(struct node *node)
+{
+    struct open_ports *ports = &node->request.open_ports;
+    ports->facts.settings = node->settings.ports;
+    ports->survey.assumes_access_control = node->settings.admin && !node->request.authorization.begun;
+    return ports;
+}
+
+static void derive_gaps(struct open_ports *ports)
+{
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++)
+        ports->gaps[port] = access_gap_find(&ports->facts, port);
+}
+
+static void update(struct node *node, const struct apply *entry)
+{
+    struct open_ports *ports = prepared(node);
+    access_survey_update(&ports->survey, node->rows, entry, &ports->facts);
+    derive_gaps(ports);
+}
+
+void open_ports_begin(struct node *node)
+{
+    access_survey_forget(&node->request.open_ports.survey);
+    update(node, NULL);
+}
+
+void open_ports_applied(struct node *node, const struct apply *entry)
+{
+    if (entry->rights_changed || entry->saved_acl) update(node, entry);
+}
+
+/* --- starting --- */
+
+static bool could_bypass_members(struct access_facts facts)
+{
+    facts.elsewhere[PORT_HTTP] = PROTECTION_CERTIFICATE;
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++)
+        if (access_gap_find(&facts, port).withheld) return true;
+    return false;
+}
+
+/* A member that has applied nothing yet cannot know how its cluster is protected. */
+bool open_ports_allow_start(struct node *node, char *error, size_t error_size)
+{
+    struct open_ports *ports = prepared(node);
+    bool has_peers = node->cluster.addresses.has_peer_setting;
+    if (node->rows && has_peers && level_of(node->rows) == LEVEL_OLDEST) return true;
+    const char *refusal = access_survey_refusal(&ports->survey, node->rows, &ports->facts, &node->turn);
+    if (refusal) snprintf(error, error_size, "%s", refusal);
+    ports->awaits_members = node->rows && has_peers && access_gap_was_open_at(level_of(node->rows)) &&
+                            could_bypass_members(ports->facts);
+    return !refusal;
+}
+
+/* An upgrade must also stop at a gap between two members, before this node looks ready to the operator. */
+static void await_members(struct node *node, struct open_ports *ports)
+{
+    enum { REPORTS_MS = 2500 };
+    bool complete = collect_protection(node, &ports->facts);
+    const char *refusal = access_gap_refusal(&ports->facts, true, &node->turn);
+    ports->refused = refusal != NULL;
+    ports->awaits_members = !refusal && !complete && node->now_ms < node->readiness.began_ms + REPORTS_MS;
+    if (refusal) node->settings.on_refusal(refusal);
+}
+
+bool open_ports_are_settled(const struct node *node)
+{
+    return !node->request.open_ports.awaits_members && !node->request.open_ports.refused;
+}
+
+/* --- turns --- */
+
+void open_ports_turn(struct node *node)
+{
+    struct open_ports *ports = &node->request.open_ports;
+    bool changed = false;
+    if (ports->awaits_members && node->readiness.began_ms) await_members(node, ports);
+    if (access_survey_is_undecided(&ports->facts)) {
+        update(node, NULL);
+        node_run_again(node);
+    }
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
+        changed |= ports->enforced[port] != ports->gaps[port].withheld;
+        ports->enforced[port] = ports->gaps[port].withheld;
+    }
+    if (changed) watches_access(node->watches);
+}
+
 static void log_change(struct node *node, const struct access_gap *gap)
 {
-    struct access_gap *logged = &node->cluster.open_ports.logged[gap->open_port];
-    const char *port = client_port_names[gap->open_port];
-    if (gap->protection > PROTECTION_CLIENT_CA &&
-        (gap->protection != logged->protection || gap->setting != logged->setting))
-        LOG(WARN, "access gap: a port serves protected data to clients without credentials",
-            {"open_port", port}, {"protected_port", client_port_names[gap->protected_port]},
-            {"close_with", gap->setting});
-    else if (gap->is_exposed && !logged->is_exposed)
-        LOG(WARN, "access control is off: any client that can reach this port has full access",
-            {"port", port}, {"do", "set --admin-token-file to turn on access control"});
-    *logged = *gap;
+    unsigned *logged = &node->request.open_ports.logged[gap->port];
+    if (gap->withheld & ~*logged)
+        LOG(WARN, "denying requests without credentials",
+            {"why", (const char *)access_gap_describe(gap, gap->withheld & ~*logged, &node->turn).data});
+    *logged = gap->withheld;
 }
 
-void open_ports_tick(struct node *node, struct symptom_report *report, struct access_gap gaps[CLIENT_PORTS])
+/* A job that has taken backups without credentials fails from now on, so the problem does not wait for its next run. */
+static void report_backups(struct node *node, struct symptom_report *report, uint64_t last_backup_ms)
 {
-    struct access_facts facts = {.settings = node->settings.ports};
+    struct open_ports *ports = &node->request.open_ports;
+    const struct access_gap *gap = &ports->gaps[ports->gaps[PORT_HTTP].withheld ? PORT_HTTP : PORT_ETCD];
+    if (gap->withheld && ports->served_backups && last_backup_ms)
+        ports->backups_denied_ms = node_read_time_ms(node);
+    ports->served_backups = !gap->withheld && !gap->undecided && ports->facts.anonymous_backups;
+    if (gap->withheld && ports->backups_denied_ms > last_backup_ms)
+        SYMPTOM(report, &node->turn, FINDING_BACKUP_DENIED, "denies backups without credentials: %s.",
+                (const char *)access_gap_describe(gap, DATA_ALL, &node->turn).data);
+}
+
+void open_ports_tick(struct node *node, struct symptom_report *report, uint64_t last_backup_ms)
+{
+    struct open_ports *ports = prepared(node);
     announce_protection(node, report);
-    if (!authorize_is_ready(node)) facts.settings = (struct port_settings){0}; /* No port serves data yet. */
-    collect_protection(node, &facts);
-    access_survey_step(&node->cluster.open_ports.survey, node->rows, &facts);
-    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
-        gaps[port] = access_gap_find(&facts, port);
-        if (gaps[port].protection)
-            symptom_add(report, &node->turn, FINDING_ACCESS_GAP,
-                        access_gap_describe(&gaps[port], &node->turn));
-        /* A node that is catching up may not know yet that access control is on. */
-        if (node->view.ready) log_change(node, &gaps[port]);
+    if (!open_ports_are_settled(node)) return;
+    collect_protection(node, &ports->facts);
+    access_survey_recheck(&ports->survey, node->rows, &ports->facts);
+    derive_gaps(ports);
+    if (!node->view.ready)
+        return; /* A node that is catching up may not know yet that access control is on. */
+    for (const struct access_gap *gap = ports->gaps; gap < ports->gaps + CLIENT_PORTS; gap++) {
+        log_change(node, gap);
+        if (gap->closure)
+            SYMPTOM(report, &node->turn, FINDING_PORT_CLOSED, "rejects clients without credentials: %s.",
+                    (const char *)access_gap_describe(gap, DATA_ALL, &node->turn).data);
     }
+    report_backups(node, report, last_backup_ms);
+}
+
+/* --- calls --- */
+
+/* Returns the kinds of data that the call concerns, or 0 if its caller has a verified credential. */
+static unsigned data_of(struct node *node, const struct call *call)
+{
+    struct apply apply;
+    if (!gap_of_caller(node->rows, call->work.caller)) return 0;
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, 0);
+    apply.caller = call->work.caller;
+    unsigned data = gap_data_of_request(&apply, call->work.operation, call->work.args);
+    arena_reset(&node->arena);
+    return data;
+}
+
+bool open_ports_hold(struct node *node, struct call *call)
+{
+    struct open_ports *ports = &node->request.open_ports;
+    if (!call->request.entrance.is_anonymous) return false;
+    const struct access_gap *gap = &ports->gaps[call->request.entrance.port];
+    if (!call->work.caller->gap) {
+        struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
+        *caller = *call->work.caller;
+        caller->gap = gap;
+        call->work.caller = caller;
+    }
+    if (call->work.operation == operation_backup && gap->withheld && data_of(node, call))
+        ports->backups_denied_ms = node_read_time_ms(node);
+    bool streams = call->work.operation->kind == OPERATION_STREAM; /* Its prefix may span the znodes. */
+    if (!gap->undecided || !(streams || gap->undecided & data_of(node, call))) return false;
+    postponed_add(node, call);
+    return true;
+}
+
+/* A follower may not have applied the entry that protects the data yet. etcd's authentication needs users first, and
+ * the state machine rejects a command whose node has not heard of them, unless that command is audited. Every
+ * change of a znode through the HTTP API is audited, except for the batches of an import. */
+bool open_ports_need_read_index(struct node *node, const struct call *call)
+{
+    const struct caller *caller = call->work.caller;
+    if (!caller || !caller->gap) return false;
+    bool may_lag = !node->leader.term && call->work.operation->kind == OPERATION_COMMAND &&
+                   !caller->via_etcd &&
+                   (caller->request.size ||
+                    (node->request.authorization.needs_callers && !node->request.authorization.on));
+    unsigned doubtful = caller->gap->withheld | (may_lag ? DATA_KEYS | DATA_ZNODES : 0);
+    return doubtful && (doubtful & data_of(node, call));
 }
 
 void open_ports_free(struct node *node)
 {
-    access_survey_free(&node->cluster.open_ports.survey);
+    access_survey_free(&node->request.open_ports.survey);
 }

@@ -1,7 +1,9 @@
-/* Reports this node's access gaps (coord/gap/access_gap.h) as symptoms and in the log. */
+/* Keeps the access gaps of this node's ports (coord/gap/README.md) up to date, and applies them to its start and to
+ * its calls. */
 #ifndef COORDD_NODE_REQUEST_ACCESS_OPEN_PORTS_H
 #define COORDD_NODE_REQUEST_ACCESS_OPEN_PORTS_H
 
+#include "api/call/mailbox.h"
 #include "coord/gap/access_survey.h"
 #include "coord/primitive/diagnosis/symptom.h"
 
@@ -10,11 +12,35 @@ struct node;
 /* A struct of zeroes is ready for use. */
 struct open_ports {
     struct access_survey survey;
-    struct access_gap logged[CLIENT_PORTS];
+    struct access_facts facts;
+    struct access_gap gaps[CLIENT_PORTS]; /* The callers of calls and streams point to these. */
+    unsigned enforced[CLIENT_PORTS];      /* What each port withheld when the streams were last checked. */
+    unsigned logged[CLIENT_PORTS];
+    bool awaits_members; /* The node is being upgraded, and does not know the other members' settings yet. */
+    bool refused;        /* Those settings have shown a gap, so the process is stopping. */
+    bool served_backups; /* At the last check, a port served backups without credentials. */
+    uint64_t
+        backups_denied_ms; /* The entry time at which a port began to deny backups or last denied one, or 0. */
 };
 
-/* Adds the gaps to the report, and also stores them in `gaps`. */
-void open_ports_tick(struct node *node, struct symptom_report *report, struct access_gap gaps[CLIENT_PORTS]);
+/* Returns false with one line for the operator in `error` if the node must not start with its rows. Without rows, it
+ * decides on a new cluster. */
+bool open_ports_allow_start(struct node *node, char *error, size_t error_size);
+/* Call this when the rows have been opened or replaced. */
+void open_ports_begin(struct node *node);
+/* Call this after each entry, before any client can see its effects. */
+void open_ports_applied(struct node *node, const struct apply *entry);
+void open_ports_turn(struct node *node);
+/* Call this about once a second. It adds the node's protection and its problems to the report. */
+void open_ports_tick(struct node *node, struct symptom_report *report, uint64_t last_backup_ms);
+/* Whether the node may report that it is ready. */
+bool open_ports_are_settled(const struct node *node);
+
+/* Attaches the gap of the call's port to its caller. Returns true if the call was postponed, because the search for
+ * ACLs has not ended. */
+bool open_ports_hold(struct node *node, struct call *call);
+/* Whether the gap must be checked after a read round, for a call that no later read checks. */
+bool open_ports_need_read_index(struct node *node, const struct call *call);
 void open_ports_free(struct node *node);
 
 #endif

@@ -95,11 +95,12 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_CLUSTER_SECRET_DIFFERS] = {"cluster_secret_differs", "warning",
                                         "Give all members the same --cluster-secret-file. Until then, a "
                                         "member that restarts may be unable to connect."},
-    /* One port gives clients without credentials the data that another port protects. The problem's `detail`
-     * names both ports and the setting that closes the gap. */
-    [FINDING_ACCESS_GAP] = {"access_gap", "warning",
-                            "Give each client a credential and a policy before you close the gap. If only "
-                            "trusted clients can reach the open port, list it in --accept-access-gap."},
+    /* Nothing protects a port that listens on a network, or whose client certificates are optional, so it rejects
+     * clients. This happens after authentication was turned off, or after a node has joined an open cluster. */
+    [FINDING_PORT_CLOSED] =
+        {"port_closed", "warning",
+         "Protect the port, or list it in --accept-access-gap. Until then, the node would "
+         "refuse to start again."},
     /* A schedule, a queue's `dead_letter` or a lease's `on_expire` has no effect, because the credential that
      * set it has expired, was revoked or has lost a right. */
     [FINDING_RIGHTS_LOST] = {"rights_lost", "warning",
@@ -150,6 +151,10 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     /* A member's time of day differs from that of the other members. Leases do not depend on the time of
      * day, but schedules do. */
     [FINDING_CLOCK_SKEW] = {"clock_skew", "warning", "Check the time synchronization (NTP) of that machine."},
+    /* A backup contains protected data, so it needs a credential. Since the last backup, a node has begun to deny
+     * anonymous backups, or has denied one. */
+    [FINDING_BACKUP_DENIED] = {"backup_denied", "warning",
+                               "Give the backup job a credential or a Unix socket, and run it again."},
     /* The most recent attempt to take a backup failed. */
     [FINDING_BACKUP_FAILED] =
         {"backup_failed", "warning",

@@ -6,6 +6,7 @@
 #include "coord/access/access.h"
 #include "coord/access/configuration_rights.h"
 #include "coord/budget.h"
+#include "coord/gap/gap_denial.h"
 #include "coord/lease/lease_expiry_actions.h"
 #include "coord/primitive/group/rows/group_row.h"
 #include "coord/primitive/group/rows/ranking.h"
@@ -263,8 +264,9 @@ void object_survey_report(const struct object_survey *survey, const struct apply
 {
     const struct survey_pass *pass = &survey->finished;
     const struct finding *kept = (const void *)pass->findings.data;
+    const struct access_gap *gap = gap_of_caller(apply->rows, apply->caller);
     for (size_t i = 0; i < pass->findings.size / sizeof *kept; i++)
-        if (!is_symptom(findings, kept[i].code) &&
+        if (!is_symptom(findings, kept[i].code) && !gap_hides(gap, kept[i].object) &&
             (!apply->restricted || identity_may(apply->identity, MAY_READ, kept[i].object, false)))
             findings_add(findings, &kept[i]);
     if (apply->restricted && !identity_may(apply->identity, MAY_READ, SLICE("/"), true)) return;

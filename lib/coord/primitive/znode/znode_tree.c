@@ -207,6 +207,7 @@ void znode_save(struct znode_tree *tree, struct znode *znode)
         rows_put(apply->rows, znode_key(&key, KEY_ZNODE_AT_RISK, znode->path), SLICE(""));
     if (!at_risk && znode->at_risk) rows_delete(apply->rows, znode_key(&key, KEY_ZNODE_AT_RISK, znode->path));
     znode->at_risk = at_risk;
+    apply->saved_acl |= znode->acl.size > 0;
     if (znode->expires_ms && !znode->stat.children && !znode->timer) start_timer(tree, znode);
     row_put(apply, znode_key(&key, KEY_ZNODE, znode->path), &row_record, znode);
 }
