@@ -29,7 +29,7 @@ groups:
       - alert: CoorddProblem
         expr: >-
           max by (job, code, severity) (
-          coordd_problems{code!~"no_leader|member_down|storage_full|disk_.*|history_short|clients_rejected|certificate_expiring|group_unavailable|level_held|access_gap"}
+          coordd_problems{code!~"no_leader|member_down|storage_full|disk_.*|history_short|clients_rejected|certificate_expiring|group_unavailable|level_held"}
           and on (job, instance) coordd_ready == 1) > 0
         for: 5m
         annotations:
@@ -45,15 +45,6 @@ groups:
           summary: The feature level of {{ $labels.job }} is held back
           description: Run `coordd doctor` to see which members have an older version or --max-level.
           runbook: /guide/reference/problems.html#level_held
-
-      - alert: CoorddAccessGap
-        expr: max by (job, port, protected, setting) (coordd_access_gap) > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: The {{ $labels.port }} port of {{ $labels.job }} needs no credentials for data that the {{ $labels.protected }} port protects
-          description: Close the gap with {{ $labels.setting }}. If it is intended, set --accept-access-gap {{ $labels.port }}.
-          runbook: /guide/reference/problems.html#access_gap
 
       - alert: CoorddGroupUnavailable
         expr: max by (job) (coordd_problems{code="group_unavailable"} and on (job, instance) coordd_ready == 1) > 0

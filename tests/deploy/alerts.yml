@@ -293,25 +293,6 @@ tests:
               description: Run `coordd doctor` to see which members have an older version or --max-level.
               runbook: /guide/reference/problems.html#level_held
 
-  - name: the alert for an access gap names both ports and the setting
-    interval: 30s
-    input_series:
-      - {series: 'coordd_ready{job="c", instance="n1"}', values: 1x40}
-      - {series: 'coordd_problems{job="c", instance="n1", code="access_gap", severity="warning"}', values: 1x40}
-      - {series: 'coordd_access_gap{job="c", instance="n1", port="etcd"}', values: 0x40}
-      - series: 'coordd_access_gap{job="c", instance="n1", port="http", protected="etcd", setting="--admin-token-file"}'
-        values: 1x40
-    alert_rule_test:
-      - {eval_time: 11m, alertname: CoorddProblem, exp_alerts: []}
-      - eval_time: 6m
-        alertname: CoorddAccessGap
-        exp_alerts:
-          - exp_labels: {severity: warning, job: c, port: http, protected: etcd, setting: --admin-token-file}
-            exp_annotations:
-              summary: The http port of c needs no credentials for data that the etcd port protects
-              description: Close the gap with --admin-token-file. If it is intended, set --accept-access-gap http.
-              runbook: /guide/reference/problems.html#access_gap
-
   - name: a group without a healthy member has its own alert
     interval: 30s
     input_series:
