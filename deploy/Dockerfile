@@ -42,7 +42,8 @@ FROM program
 RUN install -d -o 7400 -g 7400 -m 0700 /data /etc/coordd
 USER 7400:7400
 WORKDIR /data
-ENV COORDD_DATA_DIR=/data COORDD_LISTEN=:7400
+# A new single node generates an admin token in its volume, and logs how to read it.
+ENV COORDD_DATA_DIR=/data COORDD_LISTEN=:7400 COORD_GENERATE_ADMIN_TOKEN=1
 VOLUME /data
 EXPOSE 7400 7401
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 \

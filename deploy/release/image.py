@@ -23,7 +23,8 @@ SECOND = 10**9
 CONFIG: Json = {  # It corresponds to the last stage of the Dockerfile.
     "User": f"{USER}:{USER}",
     "WorkingDir": "/data",
-    "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "COORDD_DATA_DIR=/data", "COORDD_LISTEN=:7400"],
+    "Env": ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "COORDD_DATA_DIR=/data", "COORDD_LISTEN=:7400",
+            "COORD_GENERATE_ADMIN_TOKEN=1"],
     "Volumes": {"/data": {}},
     "ExposedPorts": {"7400/tcp": {}, "7401/tcp": {}},
     "Healthcheck": {"Test": ["CMD", "coordd", "health"], "Interval": 5 * SECOND, "Timeout": 5 * SECOND,

@@ -8,6 +8,8 @@ endforeach()
 add_pytest(deploy.version full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_version.py)
 add_pytest(deploy.libraries full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_libraries.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.secure full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_secure.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
+add_pytest(deploy.generated_token full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_generated_token.py
+  ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.operate full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_operate.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.java_library full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_java_library.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.go_module full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_go_module.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")

@@ -14,7 +14,7 @@ from tests.etcd.programs.program import run
 TOOLS = "bash", "cat", "find", "getent", "ls", "mkdir", "mv", "rm", "sh", "sha256sum", "sleep", "sync", "timeout"
 CURL = "/lib/x86_64-linux-gnu/libcurl.so.4"  # coordd loads it on demand.
 NODE = {"User": "7400:7400", "WorkingDir": "/data", "Entrypoint": ["coordd"], "Cmd": ["serve"],
-        "Env": ["PATH=/usr/bin", "COORDD_DATA_DIR=/data", "COORDD_LISTEN=:7400",
+        "Env": ["PATH=/usr/bin", "COORDD_DATA_DIR=/data", "COORDD_LISTEN=:7400", "COORD_GENERATE_ADMIN_TOKEN=1",
                 "COORDD_HEARTBEAT_MS=500", "COORDD_ELECTION_TIMEOUT_MS=3s"]}  # Emulated nodes often stall for a second.
 
 
