@@ -31,11 +31,20 @@ spec:
               workingDir: /tmp
               args: [backup, /backups, --validate, --keep, "7"]
               env:
-                - {name: COORDD_ENDPOINTS, value: "http://coordd:7400"}
+                - {name: COORDD_ENDPOINTS, value: "https://coordd:7400"}
+                - {name: COORDD_CA, value: /etc/coordd/clients.pem}
+                - {name: COORDD_TOKEN_FILE, value: /etc/coordd/admin-token}
               resources: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 1Gi}}
               volumeMounts:
                 - {name: backups, mountPath: /backups}
                 - {name: tmp, mountPath: /tmp}
+                - {name: client, mountPath: /etc/coordd, readOnly: true}
           volumes:
             - {name: backups, persistentVolumeClaim: {claimName: coordd-backups}}
             - {name: tmp, emptyDir: {}}
+            - name: client
+              projected:
+                defaultMode: 0440
+                sources:
+                  - secret: {name: "coordd-secure", optional: true, items: [{key: clients.pem, path: clients.pem}]}
+                  - secret: {name: "coordd-secure", optional: true, items: [{key: admin-token, path: admin-token}]}

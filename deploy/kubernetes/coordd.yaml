@@ -92,7 +92,11 @@ spec:
             - {name: COORDD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            - {name: COORDD_ENDPOINTS, value: "http://localhost:7400"}
+            - {name: COORDD_ENDPOINTS, value: "https://localhost:7400"}
+            - {name: COORDD_CA, value: /etc/coordd/clients.pem}
+            - {name: COORDD_TOKEN_FILE, value: /etc/coordd/admin-token}
+            - name: COORDD_ADMIN_TOKEN_FILE
+              value: "/etc/coordd/admin-token"
             - name: COORDD_ADVERTISE_PEER
               value: "[$(POD_IP)]:7401"
             - name: COORDD_CLUSTER_SECRET_FILE
@@ -101,10 +105,24 @@ spec:
               value: "coordd,coordd.$(NAMESPACE),coordd.$(NAMESPACE).svc,coordd.$(NAMESPACE).svc.cluster.local,$(COORDD_NAME).coordd-nodes,$(COORDD_NAME).coordd-nodes.$(NAMESPACE),$(COORDD_NAME).coordd-nodes.$(NAMESPACE).svc,$(COORDD_NAME).coordd-nodes.$(NAMESPACE).svc.cluster.local"
             - name: COORDD_INITIAL_CLUSTER
               value: "coordd-0=coordd-0.coordd-nodes:7401,coordd-1=coordd-1.coordd-nodes:7401,coordd-2=coordd-2.coordd-nodes:7401"
+            - name: COORDD_PEER_CA
+              value: "/etc/coordd/peers.pem"
+            - name: COORDD_PEER_CERT
+              value: "/etc/coordd/peer.pem"
+            - name: COORDD_PEER_KEY
+              value: "/etc/coordd/peer.key"
             - name: COORDD_PEER_LISTEN
               value: ":7401"
+            - name: COORDD_SECOND_ADMIN_TOKEN_FILE
+              value: "/etc/coordd/admin-token.next"
             - name: COORDD_SECOND_CLUSTER_SECRET_FILE
               value: "/etc/coordd/cluster-secret.next"
+            - name: COORDD_TLS_CERT
+              value: "/etc/coordd/tls.pem"
+            - name: COORDD_TLS_CLIENT_CA
+              value: "/etc/coordd/clients.pem"
+            - name: COORDD_TLS_KEY
+              value: "/etc/coordd/tls.key"
           ports:
             - {name: http, containerPort: 7400}
             - {name: peers, containerPort: 7401}
@@ -138,7 +156,7 @@ spec:
           volumeMounts: [{name: data, mountPath: /data}, {name: secret, mountPath: /etc/coordd, readOnly: true}]
       volumes:
         - name: secret
-          secret: {secretName: coordd, defaultMode: 0440}
+          secret: {secretName: "coordd-secure", defaultMode: 0440}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: "10Gi"}}}

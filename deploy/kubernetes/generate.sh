@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# generate.sh [DIRECTORY] writes coordd.yaml, backup.yaml and the jobs in init/ from the Helm chart.
+# generate.sh [DIRECTORY] writes the manifests in this folder, in open/ and in init/ from the Helm chart.
 set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
 output=${1:-$here}
-plain=tls=false,accessControl=false,existingSecret=coordd
+secure=existingSecret=coordd-secure
+open=existingSecret=coordd,tls=false,accessControl=false,settings.accept-access-gap=http
 
 # The manifest works in any namespace. It keeps its released port name and labels, because a selector is immutable.
 render() { # VALUES TEMPLATE...
@@ -17,14 +18,15 @@ render() { # VALUES TEMPLATE...
             -e 's/: "(coordd|COORDD_\w+)"/: \1/'
 }
 
-# `kubectl apply` rejects an object without a fixed name, so this job needs no permit.
-render_init() { # VALUES
-    render "init=true,$1" init.yaml | sed 's/^  name: coordd-init$/  generateName: coordd-init-/; s/command: .*/args: [init]/; /PERMITTED_UNTIL/d'
+render_cluster() { # VALUES DIRECTORY
+    render "$1" network.yaml nodes.yaml >"$2/coordd.yaml"
+    # The claim gets no label, so that `kubectl delete pvc -l app=coordd` deletes the nodes' volumes but not the backups.
+    render "$1" backup.yaml | sed '/^kind: PersistentVolumeClaim/,/^spec:/{/labels:/d; /app:/d;}' >"$2/backup.yaml"
 }
 
-render $plain network.yaml nodes.yaml >"$output/coordd.yaml"
-# The claim gets no label, so that `kubectl delete pvc -l app=coordd` deletes the nodes' volumes but not the backups.
-render $plain backup.yaml | sed '/^kind: PersistentVolumeClaim/,/^spec:/{/labels:/d; /app:/d;}' >"$output/backup.yaml"
-mkdir -p "$output/init"
-render_init $plain >"$output/init/plain.yaml"
-render_init existingSecret=coordd-secure >"$output/init/secure.yaml"
+mkdir -p "$output/init" "$output/open"
+render_cluster $secure "$output"
+render_cluster $open "$output/open"
+# `kubectl apply` rejects an object without a fixed name, so this job needs no permit.
+render "init=true,$secure" init.yaml |
+    sed 's/^  name: coordd-init$/  generateName: coordd-init-/; s/command: .*/args: [init]/; /PERMITTED_UNTIL/d' >"$output/init/job.yaml"

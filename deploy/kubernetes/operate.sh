@@ -9,6 +9,7 @@
 #   recover POD [OPTION]... rebuild the stopped cluster from one pod, with the options of coordd recover
 #   move-away POD           stop one node, and move its data away; after start, it receives the data of the others
 #   start                   start the nodes, and wait until they are ready
+#   metrics-token SECRET    create a token that may only read the metrics, and store it in that Secret
 #   secrets DIR [HOST]...   create CAs, certificates and secrets in DIR, or renew the certificates there
 #   rotate accept|switch|finish DIR
 #                           the three steps that replace the cluster's credentials with those in DIR
@@ -18,7 +19,7 @@ shopt -s inherit_errexit 2>/dev/null || true # bash 3 lacks it.
 umask 077
 
 usage() {
-    sed -n '2,14s/^# //p' "$0" >&2
+    sed -n '2,15s/^# //p' "$0" >&2
     exit 2
 }
 
@@ -149,6 +150,15 @@ recover() { # POD OPTION...
     set_state stopped
 }
 
+# The policy and the token get the name of the Secret. Repeating the command replaces the token.
+metrics_token() { # SECRET
+    local call=(kube exec "$name-0" -c coordd -- coordd call)
+    "${call[@]}" policy.put "$1" 'rules:=[{"path": "/metrics", "may": ["read"]}]' >/dev/null
+    "${call[@]}" token.delete "$1" >/dev/null 2>&1 || true
+    "${call[@]}" token.create "name=$1" "policies:=[\"$1\"]" --field token | tr -d '\n' >"$work/token"
+    kube create secret generic "$1" --from-file="$work/token" --dry-run=client -o yaml | kube apply --server-side -f -
+}
+
 # Copies the files of the nodes' Secret to $work/secret.
 read_secret() { # FLAG...
     local volume='.spec.template.spec.volumes[?(@.name=="secret")]' file content
@@ -240,6 +250,7 @@ trap clean_up EXIT
 case $command:$#:${1:-} in
 backups:0:) with_backups 'ls -ltr -- *.backup' ;;
 download:[12]:*) download "$1" "${2:-}" ;;
+metrics-token:1:*) metrics_token "$1" ;;
 secrets:[1-9]*) secrets "$@" ;;
 stop:0: | start:0: | restore:1:* | inspect:0: | recover:[1-9]* | move-away:1:* | rotate:2:accept | rotate:2:switch | rotate:2:finish)
     find_pods

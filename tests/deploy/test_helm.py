@@ -21,6 +21,7 @@ from tests.support.node import TOP, Node, binary, until
 from tests.zookeeper.client import Client
 
 CHART = TOP / "deploy" / "helm" / "coordd"
+OPEN = r"accessControl=false,settings.accept-access-gap=http\,"
 
 
 @pytest.fixture(scope="module")
@@ -75,7 +76,8 @@ def environment(container, name, ports, secrets):
 
 
 @pytest.mark.parametrize("release, values", [("coordd", "etcd=true"),
-                                             ("open-coordd", "tls=false,accessControl=false,zookeeper=true")])
+                                             ("open-coordd", OPEN + "zookeeper,tls=false,zookeeper=true"),
+                                             ("tls-coordd", OPEN + "etcd,etcd=true")])
 def test_the_pods_form_a_cluster_and_the_job_backs_it_up(api, tmp_path, release, values):
     helm(api, "install", release, CHART, f"--set=image=coordd,label=production,settings.ui=false,{values}")
     (init,) = get(api, "job", f"{release}-init")["spec"]["template"]["spec"]["containers"]
@@ -173,17 +175,17 @@ def test_which_installation_creates_a_cluster(api, release, values, expected):
     assert may_init(api, f"coordd-{release}") == expected
 
 
-def test_the_manifest_creates_its_job_only_with_its_secret(api):
+def test_the_manifest_creates_its_job_only_with_its_secret(api, tmp_path):
     api.kubectl("create", "namespace", "once")
     kubectl = (f"{api.programs}/kubectl --kubeconfig=/dev/null --cache-dir={api.directory}/cache --server={api.url} "
                f"--certificate-authority={api.certificate} --token={TOKEN} --namespace=once")
-    commands = code_blocks("kubernetes/README.md", "The manifest")[0].replace("kubectl", kubectl)
+    commands = code_blocks("kubernetes/README.md", "The manifest")[0].replace("operate.sh", "operate.sh -n once")
     for expected in 1, 0:
-        run("bash", "-ec", f"cd '{TOP}'\n{commands}")
+        run("env", f"HOME={tmp_path}", "bash", "-ec",
+            f"cd '{TOP}'; kubectl() {{ {kubectl} \"$@\"; }}; export -f kubectl\n{commands}")
         assert api.kubectl("delete", "--namespace=once", "jobs", "--all", "-o", "name").count("coordd-init") == expected
-    for file in "plain.yaml", "secure.yaml":
-        with pytest.raises(AssertionError, match="generate name with apply"):
-            api.kubectl("apply", "-f", TOP / "deploy" / "kubernetes" / "init" / file)
+    with pytest.raises(AssertionError, match="generate name with apply"):
+        api.kubectl("apply", "-f", TOP / "deploy" / "kubernetes" / "init" / "job.yaml")
 
 
 def test_all_pods_meet_the_restricted_security_standard(api, tmp_path):
@@ -192,7 +194,7 @@ def test_all_pods_meet_the_restricted_security_standard(api, tmp_path):
     (tmp_path / "chart.yaml").write_text(helm(api, "template", "strict", CHART, values))
     plain = TOP / "deploy" / "kubernetes"
     api.kubectl("create", "--dry-run=server", "--warnings-as-errors", "-f", tmp_path / "chart.yaml")
-    for text in ((plain / "backup.yaml").read_text(), api.kubectl("kustomize", plain)):
+    for text in ((plain / "open" / "backup.yaml").read_text(), api.kubectl("kustomize", plain)):
         (tmp_path / "plain.yaml").write_text(text.replace("name: coordd", "name: plain"))
         api.kubectl("create", "--dry-run=server", "--warnings-as-errors", "-f", tmp_path / "plain.yaml")
 
@@ -218,7 +220,7 @@ def test_monitoring_selects_the_nodes_and_has_every_alert(api):
 def test_the_manifest_is_generated_from_the_chart(tmp_path):
     plain = TOP / "deploy" / "kubernetes"
     run("env", f"PATH={from_conda('kubernetes-helm=4.2.0')}:{os.environ['PATH']}", "bash", plain / "generate.sh", tmp_path)
-    for name in "coordd.yaml", "backup.yaml", "init/plain.yaml", "init/secure.yaml":
+    for name in "coordd.yaml", "backup.yaml", "init/job.yaml", "open/coordd.yaml", "open/backup.yaml":
         assert (plain / name).read_text() == (tmp_path / name).read_text(), "run deploy/kubernetes/generate.sh"
 
 
@@ -230,6 +232,28 @@ def test_the_released_chart_can_be_upgraded(api, tmp_path, flag):
     spec = get(api, "statefulset", f"coordd-{flag}")["spec"]
     assert spec["minReadySeconds"] == 35 and "topologySpreadConstraints" not in spec["template"]["spec"]
     assert get(api, "secret", f"coordd-{flag}")["data"] == secret and not may_init(api, f"coordd-{flag}")
+
+
+@pytest.mark.parametrize("release, values, step", [
+    ("open", "accessControl=false", "settings.accept-access-gap=http"),
+    ("ports", "accessControl=false,etcd=true,zookeeper=true", r"settings.accept-access-gap=http\,etcd\,zookeeper")])
+def test_an_upgrade_that_skips_its_step_changes_no_pod(api, tmp_path, release, values, step):
+    helm(api, "install", release, released_deploy(tmp_path) / "helm" / "coordd", f"--set=image=old,{values}")
+    before = get(api, "statefulset", f"coordd-{release}")["spec"]
+    pytest.raises(AssertionError, install, api, release, "label=new", "--reset-then-reuse-values").match(re.escape(step))
+    assert get(api, "statefulset", f"coordd-{release}")["spec"] == before
+    install(api, release, step, "--reset-then-reuse-values")
+    assert "/admin-token" not in json.dumps(get(api, "statefulset", f"coordd-{release}")["spec"])
+
+
+@pytest.mark.parametrize("values, remedy", [
+    ("monitoring.serviceMonitor=true", "metrics-token coordd-metrics"),
+    ("monitoring.serviceMonitor=true,accessControl=false,settings.ACCEPT_ACCESS_GAP=http", ""),
+    ("accessControl=false,settings.accept-access-gap=", "accept that with"),
+    ("accessControl=false,settings.tls-client-auth=required", "")])
+def test_the_chart_rejects_what_the_nodes_would_reject(api, values, remedy):
+    with pytest.raises(AssertionError, match=remedy) if remedy else contextlib.nullcontext():
+        helm(api, "template", "coordd", CHART, f"--set=image=coordd,{values}")
 
 
 def test_rendered_upgrades_apply_and_fit_where_the_released_pods_did(api, tmp_path):
@@ -284,11 +308,17 @@ def test_an_upgrade_after_deleting_the_statefulset_replaces_all_pods_together(ap
 
 
 def test_the_manifests_apply_over_the_released_ones(api, tmp_path):
+    def apply(*source):
+        api.kubectl("apply", "--namespace=plain", *source)
+        return api.kubectl("get", "--namespace=plain", "sts/coordd", "-o", "jsonpath={..containers[0].env[*].name}").split()
+
+    security = {"COORDD_TLS_CERT", "COORDD_PEER_CERT", "COORDD_ADMIN_TOKEN_FILE"}
     api.kubectl("create", "namespace", "plain")
-    for flag in "-f", "-k":
-        for deploy in released_deploy(tmp_path), TOP / "deploy":
-            api.kubectl("apply", "--namespace=plain", flag, deploy / "kubernetes")
-        names = api.kubectl("get", "--namespace=plain", "sts/coordd", "-o", "jsonpath={..containers[0].env[*].name}").split()
+    for flag, folder in ("-f", "kubernetes/open"), ("-k", "kubernetes"):
+        before = apply(flag, released_deploy(tmp_path) / "kubernetes")
+        names = apply(flag, TOP / "deploy" / folder)
+        assert {*names} & security == {*before} & security, "an upgrade turns neither TLS nor access control on or off"
+        assert ("COORDD_ACCEPT_ACCESS_GAP" in names) == (flag == "-f")
         assert names.index("POD_IP") < names.index("COORDD_ADVERTISE_PEER"), "a variable can use only earlier ones"
         assert names.index("NAMESPACE") < names.index("COORDD_HOSTS")
     assert not api.kubectl("get", "--namespace=plain", "pvc", "-l", "app=coordd", "-o", "name"), "this selects no backups"

@@ -12,7 +12,7 @@ from tests.deploy.conftest import IMAGE, PROGRAMS, code_blocks, docker, https, i
 from tests.support.node import BROKEN, TOP, Client, until
 from tests.support.prometheus import IMAGE as PROMETHEUS, all_up, prometheus_image  # noqa: F401
 
-MANIFEST = TOP / "deploy" / "kubernetes" / "coordd.yaml"
+MANIFEST = TOP / "deploy" / "kubernetes" / "open" / "coordd.yaml"
 NETWORK = "coordd-test-pods"
 SERVER = ["--server=https://127.0.0.1:6443", "--insecure-skip-tls-verify", "--token=token"]
 NAMES = ["coordd-0", "coordd-1", "coordd-2"]
@@ -63,7 +63,7 @@ def test_the_api_server_finds_errors(api):
 
 
 def test_the_secret_is_made_as_the_readme_says(api):
-    commands = code_blocks("kubernetes/README.md", "The manifest")[0]
+    commands = re.search(r"head -c .*", MANIFEST.with_name("README.md").read_text(encoding="utf-8"))[0]
     run("bash", "-euo", "pipefail", "-c", commands.replace("kubectl", " ".join([str(PROGRAMS / "kubectl"), *SERVER])), cwd=TOP)
     secret = json.loads(kubectl("get", "secret", "coordd", "-o", "json"))["data"]["cluster-secret"]
     assert len(base64.b64decode(secret)) == 45
@@ -98,9 +98,9 @@ class Pods:
                *[f"-e{key}={value}" for key, value in self.environment(name).items()],
                self.container["image"])
 
-    def run_job(self, file):
-        """Runs the container of a job in deploy/kubernetes/init."""
-        job = json.loads(kubectl("create", "--dry-run=server", "-o", "json", "-f", str(MANIFEST.parent / "init" / file)))
+    def run_job(self):
+        """Runs the container of the job in deploy/kubernetes/init."""
+        job = json.loads(kubectl("create", "--dry-run=server", "-o", "json", "-f", str(MANIFEST.parents[1] / "init/job.yaml")))
         (container,) = job["spec"]["template"]["spec"]["containers"]
         docker("run", "--rm", "--network", NETWORK, "--read-only",
                *[f"-v{self.secret}:{mount['mountPath']}:ro" for mount in container.get("volumeMounts", [])],
@@ -138,13 +138,13 @@ def test_its_pods_are_a_cluster(engine, stateful_set, tmp_path):
     tmp_path.chmod(0o755)
     (tmp_path / "cluster-secret").write_text("0123456789abcdef0123", encoding="ascii")
     (tmp_path / "cluster-secret").chmod(0o444)
-    check_cluster(Pods(stateful_set, tmp_path), "plain.yaml")
+    check_cluster(Pods(stateful_set, tmp_path), lambda: docker("exec", "coordd-0", "coordd", "init", timeout=120))
 
 
 @pytest.mark.usefixtures("prometheus_image")
 def test_its_pods_are_a_cluster_with_tls_and_access_control(engine, stateful_set, tmp_path):
-    commands, protect_metrics, job = code_blocks("secure.md", "Kubernetes")
-    commands, secrets = commands.replace("$HOME", str(tmp_path)), tmp_path / "coordd-secrets"
+    commands = code_blocks("kubernetes/README.md", "The manifest")[0].replace("~", "$HOME").replace("$HOME", str(tmp_path))
+    secrets, job = tmp_path / "coordd-secrets", code_blocks("kubernetes/README.md", "Monitor the cluster")[1]
     function = f'kubectl() {{ {PROGRAMS}/kubectl {" ".join(SERVER)} "$@"; }}; export -f kubectl\n'
     run("bash", "-euo", "pipefail", "-c", function + commands.replace("operate.sh", "operate.sh -n default"), cwd=TOP)
     spec = json.loads(kubectl("get", "statefulset", "coordd", "-o", "json"))["spec"]
@@ -166,18 +166,21 @@ def test_its_pods_are_a_cluster_with_tls_and_access_control(engine, stateful_set
             docker(*client, "--token-file", "/etc/coordd/admin-token")
         with pytest.raises(AssertionError, match="credential"):
             docker(*client)
-        run("bash", "-euc", protect_metrics.replace("kubectl exec coordd-0 --", "docker exec coordd-0"), cwd=TOP,
-            env=os.environ | {"SECRETS_DIR": str(secrets)})
+        with_exec = function.replace("{ ", '{ [ "$1" != exec ] || { docker exec "$2" "${@:6}"; return; }; ', 1)
+        run("bash", "-euc", with_exec + "bash deploy/kubernetes/operate.sh coordd metrics-token coordd-metrics", cwd=TOP)
+        (files := tmp_path / "prometheus").mkdir()
+        (files / "token").write_bytes(base64.b64decode(kubectl("get", "secret/coordd-metrics", "-ojsonpath={.data.token}")))
+        (files / "clients.pem").write_bytes((secrets / "clients.pem").read_bytes())
         for name in NAMES:
             until(lambda name=name: https(secrets, pods.address(name), 7400, None, "GET", "/metrics", name="coordd")[0] == 401,
                   f"the metrics of {name} are protected")
-        check_prometheus(job, secrets / "clients" / "prometheus")
+        check_prometheus(job, files)
 
-    check_cluster(pods, "secure.yaml", check_access)
+    check_cluster(pods, pods.run_job, check_access)
 
 
 def check_prometheus(job, files):
-    """Runs Prometheus with the given job and client certificate until it has scraped all pods."""
+    """Runs Prometheus with the given job and credentials until it has scraped all pods."""
     (files / "prometheus.yml").write_text("global: {scrape_interval: 1s}\n" + job, encoding="utf-8")
     try:
         docker("run", "-d", "--name", "coordd-test-prometheus", "--network", NETWORK, "-p", "127.0.0.1:9090:9090", "--user", "0",
@@ -187,7 +190,7 @@ def check_prometheus(job, files):
         docker("rm", "-f", "-v", "coordd-test-prometheus", check=False)
 
 
-def check_cluster(pods, init_job, check_more=lambda: None):
+def check_cluster(pods, create, check_more=lambda: None):
     """Checks the probes and the preStop hook, also while a node is missing."""
     assert pods.container["image"] == IMAGE
 
@@ -198,7 +201,7 @@ def check_cluster(pods, init_job, check_more=lambda: None):
     try:
         for name in NAMES:
             pods.start(name)
-        pods.run_job(init_job)
+        create()
         all_ready()
         docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://coordd.default.svc:7400")
         docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://coordd-1.coordd-nodes:7400")

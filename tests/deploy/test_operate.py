@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.access import ADMIN
+from tests.support.admin import admin_token_flags
 from tests.support.node import TOP, Node, binary
 
 KUBECTL = r'''#!/usr/bin/env bash
@@ -17,6 +19,8 @@ case "$*" in
 "get configmap"*) cat state ;;
 "patch configmap"*) grep -oE 'stopped|unfinished' <<<"$*" >state ;;
 "patch --local"*) cat ;;
+"create secret"*) cp "${5#--from-file=}" "$4" ;;
+"apply --server-side"*) cat ;;
 "create -f"*) cat; echo job/reader ;;
 exec*)
     words=("${@:6}")
@@ -88,3 +92,16 @@ def test_the_backup_of_a_recreated_cluster_is_not_the_default() -> None:
 
 def test_no_rotation_starts_on_nodes_that_accept_only_one_secret() -> None:
     assert "first apply the current chart" in operate("rotate", "accept", "new", fails=True)
+
+
+def test_the_token_for_prometheus_reads_only_the_metrics(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def status(token: str, path: str) -> int:
+        return int(node.request("GET", path, None, {"Authorization": f"Bearer {token}"})[0])
+
+    with Node(tmp_path / "node", *admin_token_flags(tmp_path, ADMIN)) as node:
+        monkeypatch.setenv("COORDD_ENDPOINTS", f"http://127.0.0.1:{node.port}")
+        operate("metrics-token", "scraper", fails=True)
+        assert not Path("scraper").exists()
+        monkeypatch.setenv("COORDD_ACCESS_TOKEN", ADMIN)
+        first, second = (operate("metrics-token", "scraper") + Path("scraper").read_text("ascii") for _ in range(2))
+        assert (status(first, "/v1/auth/me"), status(second, "/metrics"), status(second, "/v1/locks")) == (401, 200, 403)

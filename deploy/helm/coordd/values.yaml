@@ -15,6 +15,7 @@ clusterDomain: cluster.local
 
 # TLS for clients and between the nodes.
 tls: true
+# Without access control, every client has full access. Confirm that in `settings`, as in {accept-access-gap: http}.
 accessControl: true
 # A Secret with a node's files from deploy/secrets.sh. If this is empty, the chart generates one.
 existingSecret: ""
@@ -85,5 +86,5 @@ monitoring:
   rules: ""
   # The labels by which your Prometheus selects these objects.
   labels: {}
-  # If /metrics is protected: a Secret whose key "token" is an access token that may read it.
+  # Required with access control: a Secret whose key "token" may read /metrics. `operate.sh NAME metrics-token SECRET` creates it.
   tokenSecret: ""

@@ -157,13 +157,13 @@ def test_helm_creates_a_cluster_only_at_its_first_installation(operator):
 @pytest.mark.usefixtures("own_namespace")
 def test_the_manifest_creates_a_cluster_only_with_its_secret(operator):
     install, ready = manual("The manifest")[0], "kubectl rollout status statefulset/coordd"
-    operator(f"sed -i 's|image: coordd|image: {NEW}|' deploy/kubernetes/{{coordd,init/plain}}.yaml\n{install}{ready}")
+    operator(f"sed -i 's|image: coordd|image: {NEW}|' deploy/kubernetes/{{coordd,backup,init/job}}.yaml\n{install}{ready}")
     operator("kubectl wait --for=condition=Complete --timeout=3m job --all; kubectl delete job --all")
     operator("kubectl exec coordd-2 -- coordd put kept first")
     lose_all_volumes(operator)
     operator(install)
     check_that_no_cluster_exists(operator)
-    operator(f"kubectl delete secret coordd\n{install}{ready}")
+    operator(f"kubectl delete secret coordd-secure\n{install}{ready}")
     assert "first" not in operator("kubectl exec coordd-2 -- coordd get kept", fails=True)
 
 
@@ -294,16 +294,20 @@ def test_an_arbitrary_user_with_separate_certificates_and_a_backup_token(operato
         kubectl logs job/first; kubectl delete statefulset coordd""")
 
 
-def test_apply_the_manifest_over_the_released_one(operator, tmp_path):
-    install = manual("The manifest")[0]
-    without_job = re.sub(" &&\n.*", "", install)
-    operator("kubectl create namespace plain; kubectl config set-context --current --namespace=plain")
-    for deploy, image, commands in ((released_deploy(tmp_path), OLD, without_job), (TOP / "deploy", NEW, install)):
-        operator(f"""sed 's|image: coordd|image: {image}|' '{deploy}/kubernetes/coordd.yaml' >deploy/kubernetes/coordd.yaml
-            {commands}
-            kubectl rollout status statefulset/coordd
-            kubectl exec coordd-0 -- coordd put {image[-3:]} kept --endpoints http://coordd.plain:7400""")
-    assert operator("kubectl exec coordd-2 -- coordd get old --endpoints http://localhost:7400") == "kept"
+def test_the_released_manifest_is_upgraded_with_the_open_one(operator, tmp_path):
+    def apply(file, image):
+        return f"sed -E 's|image: .*|image: {image}|' '{file}' | kubectl apply -f -\n"
+
+    ready, folder = "kubectl rollout status statefulset/coordd\n", TOP / "deploy" / "kubernetes"
+    secret = re.search(r"head -c .*", (folder / "open" / "README.md").read_text())[0]
+    operator(f"kubectl create namespace plain; kubectl config set-context --current --namespace=plain\n{secret}")
+    operator(apply(released_deploy(tmp_path) / "kubernetes" / "coordd.yaml", OLD) + ready)
+    token = operator("kubectl exec coordd-0 -- coordd call lock.acquire kept ttl=1h --field token")
+    renew = f"kubectl exec coordd-0 -- coordd call lock.renew kept token={token} --endpoints http://coordd.plain:7400"
+    operator(apply(folder / "coordd.yaml", NEW))  # The operator takes the wrong file.
+    until(lambda: "coordd-secure" in operator("kubectl get events --field-selector=reason=FailedMount"), "a pod waits", 300, 2)
+    operator(renew)
+    operator(apply(folder / "open" / "coordd.yaml", NEW) + ready + renew)
 
 
 def test_upgrade_from_a_level_below_the_floor(operator, tmp_path):
