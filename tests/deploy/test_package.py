@@ -204,6 +204,25 @@ def test_an_upgrade_keeps_the_service_as_it_was(machines, released_package, enab
 
 @pytest.mark.campaign
 @needs_released
+@pytest.mark.parametrize("prepared", [True, False])
+def test_an_upgrade_of_an_open_node_needs_one_line(machines, released_package, prepared):
+    """The tests' network has no way out."""
+    machine, step = machines("one"), "echo 'accept-access-gap = http' >>/etc/coordd/coordd.conf; systemctl restart coordd"
+    shutil.copy(released_package, machine.root / "released.deb")
+    machine.boot()
+    machine("sh", "-ec", "dpkg --purge coordd; dpkg -i /released.deb; echo 'listen = :7400' >>/etc/coordd/coordd.conf")
+    machine("sh", "-ec", step if prepared else "systemctl restart coordd")
+    until(lambda: is_locked("127.0.0.1", "deploy"), "the released package has started a node", 120, 0.1)
+    output = machine("sh", "-c", "dpkg --force-confold -i /coordd.deb 2>&1")
+    assert ("the node is not running" in output) != prepared, output
+    if not prepared:
+        assert machine.show("NRestarts") == "0" and "--accept-access-gap" in machine("journalctl", "-u", "coordd", "-n", "20")
+        machine("sh", "-ec", step)
+    until(lambda: ask("127.0.0.1", "POST", "/v1/locks/deploy/acquire?ttl=1s")[0] == 423, "the lock is still held", 120, 0.1)
+
+
+@pytest.mark.campaign
+@needs_released
 def test_the_released_program_makes_way(machines):
     """Its binary and unit were copied by hand. The package says that they hide its own; without them its service has the data."""
     machine, released = machines("one"), Path(FIRST_RELEASE)
