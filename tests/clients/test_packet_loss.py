@@ -35,7 +35,7 @@ class Exposed(Member):
         at = flags.index("--listen") + 1
         port = int(flags[at].rpartition(":")[2])
         flags[at] = f"http://0.0.0.0:{port}" + (f",https://0.0.0.0:{port + TLS_PORT_OFFSET}" if "--tls-cert" in flags else "")
-        super().__init__(directory, *flags, **options)
+        super().__init__(directory, *flags, "--accept-access-gap", "http", **options)
 
 
 class ExposedCluster(Cluster):

@@ -37,7 +37,8 @@ class GrowingCluster(Cluster):
 
     def make(self, name: str, *flags: str, **options: Any) -> Any:
         http, etcd, zookeeper = (ports[NODES.index(name)] for ports in self.client_ports.values())
-        node = super().make(name, *flags, "--etcd-listen", f"0.0.0.0:{etcd}", "--zookeeper-listen", f"0.0.0.0:{zookeeper}")
+        node = super().make(name, *flags, "--etcd-listen", f"0.0.0.0:{etcd}", "--zookeeper-listen", f"0.0.0.0:{zookeeper}",
+                            "--accept-access-gap", "http,etcd,zookeeper")
         node.flags[node.flags.index("--listen") + 1] = f"0.0.0.0:{http}"
         node.port = self.ports[name] = http
         return node

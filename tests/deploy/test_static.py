@@ -148,7 +148,8 @@ def test_it_records_a_crash(root, tmp_path):
 def test_it_resolves_names_whatever_nsswitch_demands(root, tmp_path):
     write(root, "etc/nsswitch.conf", "hosts: mdns4 resolve\n")
     write(root, "etc/resolv.conf", "nameserver 127.0.0.53\nsearch example\n")
-    with name_server(), Node(tmp_path, "--listen", f"{NAME}:0", "--hosts", "node", data="/data") as node:
+    flags = "--listen", f"{NAME}:0", "--hosts", "node", "--accept-access-gap", "http"
+    with name_server(), Node(tmp_path, *flags, data="/data") as node:
         locks(f"http://node:{node.port}")
 
 
