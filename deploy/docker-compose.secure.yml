@@ -1,4 +1,4 @@
-# Adds TLS and access control to docker-compose.yml. secure.md has the commands.
+# Adds TLS to docker-compose.yml, and replaces its secrets. secure.md has the commands.
 # SECRETS_DIR is the absolute path of a directory that secrets.sh has filled.
 
 x-settings: &settings
@@ -37,7 +37,7 @@ services:
       - init-secrets:/volumes/init
       - prometheus-secrets:/volumes/prometheus
 
-  init:
+  init: &admin
     environment:
       COORDD_ENDPOINTS: https://n1:7400
       COORDD_CA: /etc/coordd-client/clients.pem
@@ -53,6 +53,12 @@ services:
     volumes: ["prometheus-secrets:/etc/coordd-client:ro"]
     depends_on:
       secret: {condition: service_completed_successfully}
+  prometheus-access:
+    <<: *admin
+    command:
+      - |
+        coordd call policy.get cert:prometheus ||
+          coordd call policy.put cert:prometheus 'rules:=[{"path": "/metrics", "may": ["read"]}]'
 
 volumes:
   n1-secrets:

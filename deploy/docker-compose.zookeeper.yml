@@ -4,6 +4,8 @@
 #
 # Clients on this machine connect to localhost:2181,localhost:2182,localhost:2183.
 # Other services of the same network connect to n1:2181,n2:2181,n3:2181.
+# Clients send an access token as their digest password. For a cluster without access control, write
+# COORDD_ACCEPT_ACCESS_GAP=http,zookeeper into deploy/.env before the first start.
 
 x-settings: &settings
   COORDD_ZOOKEEPER_LISTEN: ":2181"

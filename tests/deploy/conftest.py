@@ -81,6 +81,7 @@ class Compose:
 
     def __init__(self):
         self.files = [TOP / "deploy" / "docker-compose.yml"]
+        self.admin = {}  # The header with the admin token, after read_token.
 
     def __call__(self, *words):
         """docker-compose; COMPOSE may name another command, such as "docker compose"."""
@@ -89,7 +90,15 @@ class Compose:
 
     def up(self, *names):
         self("up", "-d", "--no-build", *names)
+        self.read_token()
         self.wait_healthy(*names)
+
+    def read_token(self):
+        """Reads the volume, which also works while the nodes are down. A cluster without access control has no token."""
+        token = docker("run", "--rm", "--network=none", f"-v{PROJECT}_secret:/etc/coordd:ro", "--entrypoint=cat", IMAGE,
+                       "/etc/coordd/admin-token", check=False)
+        self.admin = {"Authorization": f"Bearer {token}"} if token else {}
+        return token
 
     def container(self, name):
         return docker("ps", "-a", "-q", "--filter", f"label=com.docker.compose.project={PROJECT}",
@@ -98,18 +107,18 @@ class Compose:
     def http(self, names=None):
         return {name: PORTS[name] for name in names or PORTS}
 
-    def ask(self, name, method, path, timeout_s=5.0, **options):
+    def ask(self, name, method, path, timeout_s=5.0, anonymous=False):
         """(status, headers, answer), or (0, {}, None) when it does not answer."""
         try:
             with Client(PORTS[name], timeout_s=timeout_s) as client:
-                return client.request(method, path, **options)
+                return client.request(method, path, headers={} if anonymous else self.admin)
         except BROKEN:
             return 0, {}, None
 
     def request(self, name, method, path, body=None):
         """The answer that says what was done, however often leaders change meanwhile."""
         with Patient(PORTS[name], timeout_s=60.0) as client:
-            return client.request(method, path, body)
+            return client.request(method, path, body, self.admin)
 
     def wait_healthy(self, *names, limit_s=180.0):
         """All are what the engine calls healthy, and members that vote."""
@@ -158,5 +167,7 @@ def compose(engine):
 @pytest.fixture(scope="module")
 def load(compose):
     """Clients that fight for locks at all nodes until the last test has ended; then all that they were told is judged."""
+    rules = [{"path": "/locks/h*", "may": ["read", "use"]}]
+    assert compose.request("n1", "PUT", "/v1/auth/policies/anonymous", {"rules": rules})[0] == 200
     with Load(compose, count=3, think_s=0.05) as running:
         yield running

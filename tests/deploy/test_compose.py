@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from tests.deploy.conftest import IMAGE, PORTS, PROJECT, docker, inspect, run
+from tests.deploy.conftest import IMAGE, PORTS, PROJECT, code_blocks, docker, inspect, run
 from tests.support.bare_system import RELEASE, VERSION, needs_release
 from tests.support.node import until
 
@@ -56,6 +56,29 @@ def test_one_node_alone_at_another_port(engine):
         docker("rm", "-f", "-v", node)
 
 
+def test_a_single_container_generates_its_token(engine):
+    commands = code_blocks("README.md", "A single container")[0]
+    start, read = commands.replace("-p 127.0.0.1:7400:7400 -v coordd:/data", "").splitlines()
+    node = docker(*start.split()[1:])
+    try:
+        until(lambda: inspect(node, ".State.Health.Status") == "healthy", "it is healthy", 120, 0.2)
+        token, log = docker(*read.split()[1:]), run("sh", "-c", f"docker logs {node} 2>&1")
+        assert read.replace("exec coordd", "exec CONTAINER") in log and token not in log
+        docker("exec", f"-eCOORDD_ACCESS_TOKEN={token}", node, "coordd", "put", "a", "b")
+        pytest.raises(AssertionError, docker, "exec", node, "coordd", "get", "a").match("credential")
+    finally:
+        docker("rm", "-f", "-v", node)
+
+
+def test_a_new_cluster_is_closed_and_logs_no_token(compose):
+    for name in PORTS:
+        for path in "/v1/locks", "/v1/snapshot", "/metrics":
+            assert compose.ask(name, "GET", path, anonymous=True)[0] == 401, (name, path)
+    token, log = compose("exec", "-T", "n1", "cat", "/etc/coordd/admin-token"), compose("logs")
+    assert token == compose.read_token() and token not in log and "cat /etc/coordd/admin-token" in log
+    assert "n3" in compose("run", "--rm", "-T", "--no-deps", "init", "coordd status")
+
+
 def test_the_zookeeper_port_can_be_added(engine, compose):
     settings = compose("-f", str(compose.files[0].with_name("docker-compose.zookeeper.yml")), "config")
     assert settings.count("COORDD_ZOOKEEPER_LISTEN") >= 3
@@ -85,7 +108,8 @@ def test_a_container_may_next_to_nothing(compose):
     for line in ("Uid:\t7400\t7400\t7400\t7400", "CapEff:\t0000000000000000", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1"):
         assert line in status, status
     assert "Read-only file system" in docker("exec", container, "sh", "-c", "touch /usr/x 2>&1 || true")
-    assert docker("exec", container, "stat", "-c", "%a %u", "/data", "/etc/coordd/cluster-secret") == "700 7400\n600 7400"
+    files = "/data", "/etc/coordd/cluster-secret", "/etc/coordd/admin-token"
+    assert docker("exec", container, "stat", "-c", "%a %u", *files) == "700 7400\n600 7400\n600 7400"
 
 
 def test_others_in_its_network_reach_it_by_name(compose):

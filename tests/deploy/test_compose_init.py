@@ -38,6 +38,7 @@ class Deployment(Compose):
 
     def start(self, *names):
         self("up", "-d", "--no-build", *names)
+        self.read_token()
 
     def lose(self, *names):
         self("rm", "-s", "-f", *names)
@@ -120,15 +121,62 @@ def test_a_node_returns_after_its_data_was_moved_away(deployment):
         assert len(docker("exec", deployment.container("n3"), "sh", "-c", "ls -d .before-*/log").split()) == count
 
 
-@needs_released
-@pytest.mark.parametrize("variant", ["plain", "secure"])
-def test_an_upgrade_keeps_the_cluster_and_creates_none(deployment, released_image, tmp_path, monkeypatch):
+@pytest.mark.parametrize("variant, ports", [("plain", "http"), ("zookeeper", "http,zookeeper")])
+def test_an_accepted_gap_creates_a_cluster_without_a_token(deployment, ports, tmp_path):
+    deployment.use(own_copy(tmp_path, ports))
+    deployment.start()
+    assert not deployment.admin and deployment.status("n1", "PUT") == 201
+    deployment.lose("n1")
+    deployment.start()
+    assert not deployment.admin
+    deployment.expect(200)
+
+
+def own_copy(directory, accepted=""):
+    """Returns a copy of the Compose files, whose .env accepts the gap on those ports."""
+    (copy := directory / "own").mkdir(exist_ok=True)
+    for file in (TOP / "deploy").glob("docker-compose*.yml"):
+        shutil.copy(file, copy)
+    (copy / ".env").write_text(f"COORDD_ACCEPT_ACCESS_GAP={accepted}\n" if accepted else "")
+    return copy
+
+
+@pytest.fixture
+def released(deployment, released_image, tmp_path, monkeypatch):
+    """The deployment as the last release has started it, with the test's key."""
     with monkeypatch.context() as patch:
         patch.setenv("COORDD_IMAGE", released_image)
         deployment.use(released_deploy(tmp_path))
         deployment.start()
     assert deployment.status("n1", "PUT") in (200, 201)
-    deployment.use(TOP / "deploy")
+    return deployment
+
+
+@needs_released
+@pytest.mark.parametrize("variant, all_at_once, version", [("plain", False, 1), ("plain", True, 1), ("plain", True, 2)])
+def test_an_upgrade_that_skips_the_step_stops_and_one_line_repairs_it(released, all_at_once, version, tmp_path, monkeypatch):
+    grant = released.request("n2", "POST", "/v1/locks/kept/acquire?ttl=1h")[2]
+    renewal = "POST", f"/v1/locks/kept/renew?token={grant['token']}"
+    released.use(own_copy(tmp_path))
+    if version == 2 and (PROGRAMS / "docker-compose").exists():
+        monkeypatch.setenv("COMPOSE", str(PROGRAMS / "docker-compose"))
+    if all_at_once:
+        pytest.raises(AssertionError, released.start).match("is unhealthy")
+    else:
+        released.start("--no-deps", "n1")
+        assert released.request("n2", *renewal)[0] == 200
+    until(lambda: "--accept-access-gap" in released("logs", "n1"), "the node names the remedy", 120, 0.5)
+    own_copy(tmp_path, "http")
+    released.start()
+    assert not released.admin and released.request("n1", *renewal)[0] == 200
+    released.expect(200)
+
+
+@needs_released
+@pytest.mark.parametrize("variant", ["plain", "secure"])
+def test_an_upgrade_keeps_the_cluster_and_creates_none(released, tmp_path):
+    deployment = released
+    deployment.use(own_copy(tmp_path, "http" if deployment.variant == "plain" else ""))
     for name in PORTS:
         deployment.start("--no-deps", name)
         deployment.expect(200)

@@ -21,6 +21,7 @@ def test_tls_and_access_control(tmp_path, monkeypatch):
 
     try:
         compose.up()
+        generated = compose.admin["Authorization"]
         token = compose.request("n1", "POST", "/v1/locks/kept/acquire?ttl=1h")[2]["token"]
         compose.files.append(TOP / "deploy" / "docker-compose.secure.yml")
         commands = code_blocks("secure.md", "Compose")[0].replace("$HOME", str(tmp_path)).replace("up -d", "up -d --no-build")
@@ -33,6 +34,9 @@ def test_tls_and_access_control(tmp_path, monkeypatch):
             until(lambda name=name: status(name, "admin", f"/v1/locks/kept/check?token={token}") == 200, "the lock is held")
             until(lambda name=name: status(name, None, "/metrics") == 401, "the metrics are protected")
             assert status(name, None, "/v1/locks") == 401 and compose.ask(name, "GET", "/v1/locks")[0] == 400
+        with pytest.raises(AssertionError, match="401"):
+            run("curl", "-fsS", "--cacert", str(secrets / "clients.pem"), "-H", f"Authorization: {generated}",
+                "https://localhost:7400/v1/locks")
         assert docker("exec", compose.container("n1"), "ls", "/etc/coordd").split() == [
             "admin-token", "clients.pem", "cluster-secret", "peer.key", "peer.pem", "peers.pem", "tls.key", "tls.pem"]
 

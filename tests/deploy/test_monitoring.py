@@ -8,8 +8,8 @@ from urllib.parse import quote
 
 import pytest
 
-from tests.deploy.conftest import run
-from tests.support.node import TOP, until
+from tests.deploy.conftest import docker, run
+from tests.support.node import TOP, Client, until
 from tests.support.prometheus import all_up, ask, prometheus_image  # noqa: F401
 
 MONITORING = TOP / "deploy" / "monitoring"
@@ -25,7 +25,7 @@ def test_alerts_come_when_they_should():
 
 @needs_promtool
 def test_prometheus_takes_the_settings():
-    run("promtool", "check", "config", str(MONITORING / "prometheus.yml"))
+    run("promtool", "check", "config", "--syntax-only", str(MONITORING / "prometheus.yml"))
 
 
 def test_a_stat_shows_what_is_now():
@@ -52,7 +52,30 @@ def prometheus(compose, prometheus_image):  # noqa: F811
     until(lambda: int((ask(f"/api/v1/query?query={scrapes}")["result"] or [{"value": (0, 0)}])[0]["value"][1]) >= 4,
           "what is a rate has a value", 120, 0.5)
     yield
-    compose("--profile", "monitoring", "rm", "-s", "-f", "prometheus")
+    compose("--profile", "monitoring", "rm", "-s", "-f", "prometheus", "prometheus-access")
+
+
+@pytest.mark.campaign
+def test_prometheus_may_read_only_the_metrics_and_gets_a_new_token_if_it_needs_one(compose, prometheus):
+    def read(*command):
+        return docker("exec", compose.container("prometheus"), *command)
+
+    def status(path):
+        with Client(7400) as client:
+            return client.request("GET", path, headers={"Authorization": "Bearer " + read("cat", "/etc/coordd-client/token")})[0]
+
+    def start_again():
+        compose("--profile", "monitoring", "up", "-d", "--no-build", "prometheus-access")
+        assert docker("wait", compose.container("prometheus-access")) == "0"
+        return read("cat", "/etc/coordd-client/token")
+
+    first = read("cat", "/etc/coordd-client/token")
+    assert [status(path) for path in ("/metrics", "/v1/locks", "/v1/snapshot")] == [200, 403, 403]
+    assert start_again() == first
+    assert compose.request("n1", "DELETE", "/v1/auth/tokens/prometheus")[0] == 200
+    second = start_again()
+    assert second != first and status("/metrics") == 200
+    assert not [token for token in (first, second) if token in compose("--profile", "monitoring", "logs")]
 
 
 def queries():

@@ -1,4 +1,4 @@
-"""The README's two commands for containers build the image, start a cluster and acquire a lock."""
+"""The README's three commands for containers build the image, start a cluster and acquire a lock."""
 
 import json
 import os
@@ -29,8 +29,8 @@ def plugins(tmp_path, monkeypatch):
 def test_the_first_screen(engine, command, tmp_path, monkeypatch, request):
     if command == "docker compose":
         request.getfixturevalue("plugins")
-    up, lock = re.search(r"^(docker compose .*)\n(curl .*)$", (TOP / "README.md").read_text(encoding="utf-8"), re.M).groups()
-    assert up.startswith(f"docker compose {FILE} up -d ")
+    lines = re.search(r"^docker compose .*\n.*\ncurl .*$", (TOP / "README.md").read_text(encoding="utf-8"), re.M)[0]
+    assert lines.startswith(f"docker compose {FILE} up -d ")
     # The build cannot download packages here, so it reuses the cached layers of the suite's own build.
     override = tmp_path / "build.yml"
     override.write_text(json.dumps({"services": {"secret": {"build": {"network": "host"}}}}), encoding="ascii")
@@ -41,7 +41,7 @@ def test_the_first_screen(engine, command, tmp_path, monkeypatch, request):
     docker("tag", IMAGE, "kept")
     docker("rmi", IMAGE)
     try:
-        answer = run("bash", "-euc", f"exec 2>&1; {up.replace(f'docker compose {FILE}', compose)}\n{lock} -s", cwd=TOP)
+        answer = run("bash", "-euc", f"exec 2>&1; {lines.replace(f'docker compose {FILE}', compose)} -s", cwd=TOP)
         assert json.loads(answer.splitlines()[-1])["owner"] == "alice", answer
         assert "denied" not in answer and "lookup" not in answer, "it has tried to pull the image"
         assert docker("ps", "-q", "--filter", "name=^coordd[-_]n[123][-_]1$", "--filter", "health=healthy").count("\n") == 2

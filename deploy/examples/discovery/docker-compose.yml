@@ -22,7 +22,8 @@ services:
   coordd:
     image: coordd
     pull_policy: never
-    environment: {COORDD_HOSTS: coordd}
+    # The demo's clients have no credentials, so the node is only in an internal network and publishes no port.
+    environment: {COORDD_HOSTS: coordd, COORDD_ACCEPT_ACCESS_GAP: http}
     networks: [control]
   dns:
     <<: *client
