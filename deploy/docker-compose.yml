@@ -80,10 +80,14 @@ services:
           [ "$${COORDD_ACCEPT_ACCESS_GAP:-}" ] || [ -s admin-token ] || generate admin-token
           generate cluster-secret
         fi
-        [ ! -e admin-token ] || echo "To read the admin token, run: docker compose exec n1 cat /etc/coordd/admin-token"
+        [ -e admin-token ] || exec rm -f /data/admin-token
+        install -C -m 0600 admin-token /data
+        echo "To read the admin token, run: docker compose exec n1 cat /etc/coordd/admin-token"
     environment:
       COORDD_ACCEPT_ACCESS_GAP:
-    volumes: ["secret:/etc/coordd"]
+    tmpfs: []
+    # The profile gets a copy of the token. Otherwise its container would keep `down -v` from deleting the volume secret.
+    volumes: ["secret:/etc/coordd", "admin-token:/data"]
 
   # Creates the cluster at the first start, and does nothing afterwards.
   init:
@@ -151,7 +155,7 @@ services:
         mv new token
     environment: {COORDD_ENDPOINTS: "http://n1:7400,http://n2:7400,http://n3:7400"}
     tmpfs: []
-    volumes: ["secret:/etc/coordd:ro", "prometheus-token:/data"]
+    volumes: ["admin-token:/etc/coordd:ro", "prometheus-token:/data"]
     depends_on:
       init: {condition: service_completed_successfully}
   grafana:
@@ -172,6 +176,7 @@ services:
       - ./monitoring/dashboard.json:/etc/coordd-dashboards/dashboard.json:ro
 
 volumes:
+  admin-token:
   prometheus:
   prometheus-token:
   secret:

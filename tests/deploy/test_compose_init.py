@@ -121,6 +121,25 @@ def test_a_node_returns_after_its_data_was_moved_away(deployment):
         assert len(docker("exec", deployment.container("n3"), "sh", "-c", "ls -d .before-*/log").split()) == count
 
 
+@pytest.mark.parametrize("variant", ["plain"])
+def test_a_container_of_the_profile_does_not_prevent_a_new_cluster(deployment, monkeypatch):
+    """Version 2 of Compose leaves that container, and the volumes that it uses."""
+    if (PROGRAMS / "docker-compose").exists():
+        monkeypatch.setenv("COMPOSE", str(PROGRAMS / "docker-compose"))
+    try:
+        tokens = set()
+        for _ in range(2):
+            deployment.start()
+            deployment.start("--force-recreate", "--no-deps", "prometheus-access")
+            assert docker("wait", deployment.container("prometheus-access")) == "0"
+            assert deployment.request("n1", "GET", "/v1/auth/tokens/prometheus")[0] == 200
+            tokens.add(deployment.read_token())
+            deployment("down", "-v")
+        assert len(tokens) == 2
+    finally:
+        deployment("--profile", "monitoring", "down", "-v")
+
+
 @pytest.mark.parametrize("variant, ports", [("plain", "http"), ("zookeeper", "http,zookeeper")])
 def test_an_accepted_gap_creates_a_cluster_without_a_token(deployment, ports, tmp_path):
     deployment.use(own_copy(tmp_path, ports))

@@ -72,7 +72,7 @@ def test_prometheus_may_read_only_the_metrics_and_gets_a_new_token_if_it_needs_o
     first = read("cat", "/etc/coordd-client/token")
     assert [status(path) for path in ("/metrics", "/v1/locks", "/v1/snapshot")] == [200, 403, 403]
     assert start_again() == first
-    assert compose.request("n1", "DELETE", "/v1/auth/tokens/prometheus")[0] == 200
+    assert compose.request("n1", "DELETE", "/v1/auth/tokens/prometheus")[0] == 204
     second = start_again()
     assert second != first and status("/metrics") == 200
     assert not [token for token in (first, second) if token in compose("--profile", "monitoring", "logs")]
