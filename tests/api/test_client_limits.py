@@ -13,8 +13,8 @@ from tests.support.admin import admin_token_flags
 from tests.support.node import until
 
 
-def refused_by(client, limit):
-    text = client.request("GET", "/metrics").reply().body.decode()
+def refused_by(client, limit, token=None):
+    text = client.request("GET", "/metrics", bearer(token) if token else []).reply().body.decode()
     return int(re.search(rf'^coordd_http_refused_total{{limit="{limit}"}} (\d+)$', text, re.M).group(1))
 
 
@@ -106,7 +106,7 @@ def test_so_many_connections_are_a_clients(own_node, tmp_path):
             assert ask(fourth, ann, path="/readyz").status == 200
             assert ask(second, bob).status == 404, "it is another's from then on"
             assert ask(fourth, ann).status == 404
-        until(lambda: refused_by(admin, "client_connections_max") == 1, "it is counted")
+        until(lambda: refused_by(admin, "client_connections_max", "a" * 40) == 1, "it is counted")
 
 
 def test_so_many_requests_of_a_client_wait(own_node):
@@ -182,7 +182,7 @@ def test_guesses_come_late_and_good_tokens_at_once(guarded):
             for number, each in enumerate(crowd):
                 for guess in range(50):
                     each.request("GET", "/v1/locks/a", bearer(f"guess-{number}-{guess}"))
-            return refused_by(client, "refusals_per_address")
+            return refused_by(client, "refusals_per_address", "admin-secret-of-this-test")
 
         until(some_are_late, "there are too many")
         for token in tokens:
@@ -198,12 +198,12 @@ def test_who_closes_its_side_is_not_refused_earlier(own_node):
         def seconds_of_late_ones():
             bad = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"
             Raw(node.port).send(bad * 500)
-            before, start = refused_by(client, "refusals_per_address"), time.monotonic()
+            before, start = refused_by(client, "refusals_per_address", "admin-secret-of-this-test"), time.monotonic()
             crowd = [Raw(node.port).send(bad) for _ in range(100)]
             for each in crowd:
                 each.socket.shutdown(socket.SHUT_WR)
             assert {each.reply().status for each in crowd} == {404}
-            late = refused_by(client, "refusals_per_address") > before + 10
+            late = refused_by(client, "refusals_per_address", "admin-secret-of-this-test") > before + 10
             return time.monotonic() - start if late else None
 
         assert until(seconds_of_late_ones, "there are too many") > 0.9
@@ -217,9 +217,9 @@ def test_a_late_refusal_shows_nothing_of_others(own_node, tmp_path):
 
         def late_guesses():
             Raw(node.port).send("GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n" * 500)
-            before = refused_by(client, "refusals_per_address")
+            before = refused_by(client, "refusals_per_address", "admin-secret-of-this-test")
             guesses = [Raw(node.port).request("POST", "/v1/locks/a/break", bearer("guess")) for _ in range(100)]
-            if refused_by(client, "refusals_per_address") > before + 50:
+            if refused_by(client, "refusals_per_address", "admin-secret-of-this-test") > before + 50:
                 return guesses
             for each in guesses:  # otherwise the attempts would use up the file descriptors
                 each.close()

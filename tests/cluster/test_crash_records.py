@@ -101,7 +101,7 @@ def test_the_doctor_reports_the_record_once_the_node_serves(node: Node, monkeypa
     (record,) = records(node.data)
     monkeypatch.setenv("TEST_COORDD", PRODUCT)  # It ignores TEST_FAULT.
     node.start()
-    until(lambda: 'code="member_crashed",severity="info"} 1' in node.request("GET", "/metrics")[2], "the alert", pause_s=0.1)
+    until(lambda: 'code="member_crashed",severity="info"} 1' in node.metrics(), "the alert", pause_s=0.1)
     doctor = [PRODUCT, "doctor", "--endpoints", f"http://127.0.0.1:{node.port}", "--bundle", str(node.directory / "bundle")]
     printed = " ".join(subprocess.run(doctor, capture_output=True, text=True, check=False).stdout.split())
     with tarfile.open(node.directory / "bundle") as bundle:

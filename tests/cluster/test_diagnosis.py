@@ -34,7 +34,7 @@ def wait_problem(cluster, at, code, *expected):
 
 
 def wait_metric(node, line):
-    until(lambda: f"\n{line}" in node.request("GET", "/metrics")[2], line, pause_s=0.1)
+    until(lambda: f"\n{line}" in node.metrics(), line, pause_s=0.1)
 
 
 def outages(cluster, query="path=/cluster/members/n3"):

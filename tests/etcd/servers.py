@@ -94,5 +94,5 @@ def has_all_arrived(connection):
 
 def metric(node, name):
     """Returns the value of `coordd_NAME`, where the name includes any labels, or 0 if the node does not report it."""
-    lines = node.request("GET", "/metrics")[2].splitlines()
+    lines = node.metrics().splitlines()
     return next((float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(f"coordd_{name} ")), 0)

@@ -138,16 +138,11 @@ def test_users_are_tokens_and_roles_are_policies(guarded, connect, client):
                                                 *policies} == {"listed"} and policies < set(admin.call("RoleList").roles)
 
 
-def test_status_needs_no_token_but_hides_protected_metrics(guarded, connect):
-    assert connect().call("Status").dbSize > 0
+def test_status_needs_no_token_but_hides_the_metrics(guarded, connect):
     monitoring = create_token(guarded, "monitoring", {"/metrics": ["read"]})
-    until(lambda: connect().call("Status").dbSize == 0, "the size is hidden", pause_s=0.02)
-    assert connect(ADMIN).call("Status").dbSize > 0
+    assert [connect(token).call("Status").dbSize > 0 for token in (None, monitoring, ADMIN)] == [False, True, True]
     with Connection(guarded.etcd_port) as raw:
         for token, status in (None, 401), ("Bearer " + create_token(guarded, "idle", {}), 403), ("Bearer " + monitoring, 200):
             for response in guarded.gateway(token=token).request("GET", "/metrics"), raw.http("GET", "/metrics",
                                                                                               headers={"authorization": token}):
                 assert response[0] == status and (b"etcd_server_has_leader" in response[-1]) == (status == 200)
-    as_admin(guarded, "DELETE", "/v1/auth/tokens/monitoring")
-    as_admin(guarded, "DELETE", "/v1/auth/policies/monitoring")
-    until(lambda: connect().call("Status").dbSize > 0, "the size is shown", pause_s=0.02)

@@ -140,7 +140,7 @@ def test_users_and_roles_are_imported(etcd, tmp_path):
         subprocess.run(["etcdctl", "--endpoints", etcd.etcd_url, "--command-timeout=60s", *command.split()], check=True,
                        env=environment_without_etcd_settings())
     with restored(save(etcd, tmp_path / "snapshot.db", "--user=root:secret", "--dial-timeout=60s")) as node:
-        for part in "at revision 1: 0 keys", "2 users and 2 roles", "warning: etcd required authentication":
+        for part in "at revision 1: 0 keys", "2 users and 2 roles", "etcd required authentication":
             assert part in node.report
         anonymous = node.gateway()
         assert "authentication failed" in anonymous.error("Authenticate", name="web", password="wrong").message

@@ -90,7 +90,7 @@ def test_random_requests_get_the_responses_of_etcd(own_node, tmp_path):
         assert 100 < sum(allowed) < len(allowed) - 100
 
 
-def test_auth_enable_protects_the_etcd_port_of_every_node_and_no_native_port(cluster):
+def test_auth_enable_protects_the_etcd_port_of_every_node_and_no_native_lock(cluster):
     first = cluster["n1"].gateway()
     lease = first.grant()
     with watch(first, key=b"app/a") as stream:
@@ -117,7 +117,8 @@ def test_auth_enable_protects_the_etcd_port_of_every_node_and_no_native_port(clu
         assert not native(node, None, "GET", "/v1/auth/me")[1]["access_control"]
     login(cluster["n3"], "root").call("AuthDisable")
     assert first.put(b"b") and first.call("AuthEnable")
-    assert native(cluster["n1"], None, "DELETE", "/v1/auth")[0] == 204 and first.put(b"b")
+    for node in cluster.nodes.values():
+        assert [native(node, None, *request)[0] for request in (("PUT", "/v1/kv/b"), ("DELETE", "/v1/auth"))] == [401, 401]
 
 
 def test_a_new_password_ends_the_old_logins_and_keeps_the_leases(guarded, root):

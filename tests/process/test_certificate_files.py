@@ -127,7 +127,8 @@ OPTIONS = {"client port": {"cert": "--tls-cert", "key": "--tls-key", "ca": "--tl
 
 def flags_of(port, pki, **files):
     files = {"cert": "n1.pem", "key": "n1.key", "ca": "ca.pem"} | files
-    return [f"{option}={pki.issuing.directory / files[role]}" for role, option in OPTIONS[port].items()]
+    flags = [f"{option}={pki.issuing.directory / files[role]}" for role, option in OPTIONS[port].items()]
+    return flags + ["--accept-access-gap=http"] * (port == "client port")
 
 
 @pytest.mark.parametrize("port", OPTIONS)

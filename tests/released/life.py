@@ -40,7 +40,8 @@ ZNODES = "/app", "/app/owner", "/app/job-0000000001", "/private"
 class NodeWithAllPorts(ZooKeeperNode):
     def __init__(self, directory, **options):
         self.etcd_port, = free_ports(1)
-        super().__init__(directory, "--etcd-listen", f"127.0.0.1:{self.etcd_port}", **options)
+        # The policy `anonymous` allows everything, although etcd has a user and a znode has an ACL.
+        super().__init__(directory, "--etcd-listen", f"127.0.0.1:{self.etcd_port}", "--accept-access-gap", "http,etcd", **options)
 
     def etcd(self, path, body, token=None, status=200):
         """Calls the JSON gateway, because the quick tier has no gRPC library."""

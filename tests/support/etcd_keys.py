@@ -23,6 +23,6 @@ def keys_of(response):
 
 def successful_calls(node):
     """Returns the number of parts of ranges that the node has read."""
-    lines = node.request("GET", "/metrics")[2].splitlines()
+    lines = node.metrics().splitlines()
     series = 'coordd_requests_total{operation="kv.range",code="ok"'
     return sum(int(line.split()[-1]) for line in lines if line.startswith(series))

@@ -233,10 +233,16 @@ class Node:
         match = re.search(rf"(?m)^{name} *= *(.*\S)", (self.directory / file).read_text())
         return match and match[1]
 
+    def admin_headers(self):
+        """Returns the header with the node's admin token, if it has one."""
+        token = self.setting("admin-token-file")
+        return {"Authorization": "Bearer " + (self.directory / token).read_text("utf-8-sig").strip()} if token else {}
+
+    def metrics(self):
+        return self.request("GET", "/metrics", headers=self.admin_headers())[2]
+
     def ask_to_create(self):
         """Sends one request of `coordd init`, and returns whether the cluster is complete. Releases before 0.11 need none."""
-        token = self.setting("admin-token-file")
-        headers = {"Authorization": "Bearer " + (self.directory / token).read_text("utf-8-sig").strip()} if token else {}
         addresses = (self.setting("listen") or "").split(",")
         address = next((each for each in addresses if each.endswith(f":{self.port}")), addresses[-1])
         try:
@@ -245,7 +251,7 @@ class Node:
                     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # No setting of a node names the CA of its certificate.
                     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
                     client.connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=5.0, context=context)
-                status, _, answer = client.request("POST", "/v1/cluster/init", headers=headers)
+                status, _, answer = client.request("POST", "/v1/cluster/init", headers=self.admin_headers())
         except BROKEN:
             return False
         assert status in (200, 404, 405, 503, 504), answer

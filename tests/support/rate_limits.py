@@ -17,4 +17,4 @@ def burst(node):
 
 def times_limited(node, limit):
     """Returns how many requests this limit has rejected or delayed."""
-    return int(re.search(rf'(?m)^coordd_http_refused_total{{limit="{limit}"}} (\d+)$', node.request("GET", "/metrics")[2])[1])
+    return int(re.search(rf'(?m)^coordd_http_refused_total{{limit="{limit}"}} (\d+)$', node.metrics())[1])

@@ -83,7 +83,7 @@ def operation_request(planted: Planted, name: str) -> tuple[str, str, dict | Non
     maker = KnownMaker(planted.api.document, name, of_operation(dict(planted.known), name))
     schemas, members = planted.api.arguments(name), planted.api.members(name)
     query, body = {}, {}
-    wanted = ["lock"] if name == "guard.put" else []  # The specification cannot require one of two fields.
+    wanted = {"guard.put": ["lock"], "schedule.put": ["every"]}.get(name, [])  # The specification cannot require one of two.
     for key in sorted({*wanted, *described["x-required"], *re.findall(r"{(\w+)}", path)}):
         value = maker.value(schemas[key], key)
         if f"{{{key}}}" in path:
@@ -92,6 +92,8 @@ def operation_request(planted: Planted, name: str) -> tuple[str, str, dict | Non
             body[key] = value
         else:
             query[key] = in_query(value)
+    if "wait" in schemas and "wait" not in body:
+        query["wait"] = "1ms"
     if name == "txn":
         body["then"] = [{"op": "znode.delete", "name": KNOWN, "recursive": True}]
     return method, f"{path}?{urlencode(query)}", body or None
@@ -122,11 +124,14 @@ def http_requests(planted: Planted) -> Iterator[tuple[str, str, Any]]:
                                "params": {"name": name, "arguments": arguments}}
 
 
-def read_body(response: http.client.HTTPResponse) -> str:
-    """A watch has sent all past events when it sends a bookmark after its starting revision."""
-    if "event-stream" in response.getheader("Content-Type", ""):
-        return str(list(itertools.takewhile(lambda line: b"bookmark" not in line or b'"revision":1,' in line, response)))
-    return response.read().decode(errors="replace")
+def read_body(response: http.client.HTTPResponse, path: str) -> str:
+    """A watch has sent all past events when it sends a bookmark after its starting revision.
+    Any other stream concerns one object, so its first event is enough."""
+    if "event-stream" not in response.getheader("Content-Type", ""):
+        return response.read().decode(errors="replace")
+    if not path.startswith("/v1/watch"):
+        return str(next((line for line in response if line.startswith(b"data:")), b""))
+    return str(list(itertools.takewhile(lambda line: b"bookmark" not in line or b'"revision":1,' in line, response)))
 
 
 def http_responses(node: ThreePorts, planted: Planted) -> Iterator[Response]:
@@ -142,9 +147,10 @@ def http_responses(node: ThreePorts, planted: Planted) -> Iterator[Response]:
                 assert context
                 return
             # A backup is compressed, so it cannot be searched.
-            text = str(EVERYTHING) if "snapshot" in path and response.status < 300 else read_body(response)
-        invalid += [f"{method} {path}: {text}"] if response.status in (400, 404, 405, 422) else []
-        wrote = method != "GET" and path not in ("/mcp", "/v1/batch", "/v1/txn") and response.status < 300
+            text = str(EVERYTHING) if "snapshot" in path and response.status < 300 else read_body(response, path)
+        is_invalid = response.status in (400, 404, 405, 422) and not re.search(r'"code":"\w+_not_found"', text)
+        invalid += [f"{method} {path}: {text}"] * is_invalid
+        wrote = method != "GET" and path not in ("/mcp", "/v1/batch", "/v1/txn", "/v1/cluster/init?") and response.status < 300
         yield Response(f"{method} {path}", f"{response.headers}{text}", wrote)
     assert not invalid, "\n".join(["these requests do not reach the check of their rights:", *invalid])
 
@@ -160,7 +166,7 @@ def etcd_fields(descriptor: Any, lease: int) -> dict[str, Any]:
 def etcd_responses(node: ThreePorts, planted: Planted) -> Iterator[Response]:
     gateway = node.gateway(context=node.context("etcd"))
     with node.grpc(ca=node.ca if gateway.context else None) as grpc:
-        for name in sorted(METHODS, key=lambda name: name not in ("Range", "Snapshot")):
+        for name in sorted(METHODS, key=lambda name: (name not in ("Range", "Snapshot"), name == "LeaseRevoke")):
             fields = etcd_fields(METHODS[name].request.DESCRIPTOR, planted.etcd_lease)
             try:
                 with grpc.stream(name, fields) as stream:

@@ -129,7 +129,7 @@ def test_a_tree_moves_in_and_back(source: Client, real_zookeeper: RealZooKeeper,
           *(create("/deep" * depth) for depth in range(1, 30)), create("/queue"), create("/queue-2"),
           *[create("/queue/n", mode=Mode.SEQUENTIAL)] * 600, wire.delete("/queue/n0000000599"),
           create("/queue/lock", mode=Mode.EPHEMERAL))
-    node = own_node("--zookeeper-timeout-max", "10m")
+    node = own_node("--zookeeper-timeout-max", "10m", "--accept-access-gap", "http")
     output = coordd(node, "import-zookeeper", f"127.0.0.1:{free_ports(1)[0]},{real_zookeeper.hosts}",
                     "--source-auth-file", "-", stdin=f"\ufeff{SUPERUSER}\r\n\r\n")
     assert "znodes so far" in output and "/queue/lock is ephemeral" in output and "Ephemeral znodes left out: 1." in output

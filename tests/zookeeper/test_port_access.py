@@ -88,14 +88,6 @@ def test_a_transaction_reports_a_read_that_is_denied_while_it_runs(own_node: Sta
         assert (status, response["results"][0]["code"]) == (200, "forbidden")
 
 
-def test_words_are_as_public_as_the_metrics(own_node: Start, tmp_path: Path) -> None:
-    node = own_node(*admin_token_flags(tmp_path, ADMIN))
-    assert "zk_znode_count" in node.word("mntr")
-    make_token(node, "monitor", ("/metrics", "read"))
-    until(lambda: node.request("GET", "/metrics")[0] == 401, "the metrics are protected")
-    assert "not executed" in node.word("mntr") and node.word("ruok") == "imok"
-
-
 def test_required_authentication_needs_more_than_an_invented_digest(own_node: Start, tmp_path: Path) -> None:
     node = own_node("--zookeeper-require-auth", *admin_token_flags(tmp_path, ADMIN))
     for request in PING, get_data("/"):

@@ -202,11 +202,13 @@ def test_words_cover_the_connections_of_all_threads(own_node: Callable[..., ZooK
     until(lambda: node.word("cons") == "\n", "the connections have ended", pause_s=0.05)
 
 
-def test_protected_metrics_hide_the_clients(own_node: Callable[..., ZooKeeperNode], tmp_path: Path) -> None:
+def test_only_the_list_of_clients_needs_the_right_to_the_metrics(own_node: Callable[..., ZooKeeperNode], tmp_path: Path) -> None:
     node = own_node(*admin_token_flags(tmp_path, ADMIN))
-    make_token(node, "monitor", ("/metrics", "read"))
-    until(lambda: "not executed" in node.word("stat"), "the metrics are protected", pause_s=0.05)
-    assert "not executed" in node.word("cons") and "not executed" in node.word("wchs")
+    with node.session():
+        assert "not executed" in node.word("cons") and "127.0.0.1" not in node.word("stat")
+        assert not any("not executed" in node.word(word) for word in "ruok isro envi conf srvr stat mntr wchs".split())
+        make_token(node, "anonymous", ("/metrics", "read"))
+        assert "127.0.0.1" in node.word("cons")
 
 
 def test_a_session_moves_between_a_plain_and_a_tls_address(own_node: Callable[..., ZooKeeperNode], tmp_path: Path) -> None:

@@ -215,7 +215,7 @@ def test_a_node_does_not_start_with_an_open_network_port(tmp_path: Path, ports: 
     use_network(node, *ports)
     assert re.search(f'listens on a network.*--admin-token-file.*--accept-access-gap {",".join(ports)}"', refusal(node))
     node.flags += ["--accept-access-gap", ",".join(ports)]
-    with node:
+    with node.start():
         assert anonymous(node, "GET", "/v1/kv") == 200
     del node.flags[-2:]
     assert "listens on a network" in refusal(node)

@@ -125,8 +125,8 @@ static unsigned data_of_objects(struct apply *apply, const struct operation *ope
 {
     const struct access_gap *gap = apply->caller->gap;
     if (operation->may == MAY_PARTS && operation->watch) return data_of_scopes(apply, operation, args);
-    if (is_any_of(operation, "backup.get traffic.read")) return DATA_ALL;
-    if (is_any_of(operation, "summary.get backup.report")) return DATA_OTHER;
+    if (is_any_of(operation, "backup.get backup.report traffic.read")) return DATA_ALL;
+    if (is_any_of(operation, "summary.get")) return DATA_OTHER;
     if (is_any_of(operation, "journal.list") && !nested) return DATA_OTHER;
     if (is_any_of(operation, "znode.import_add znode.import_finish znode.import_abort") &&
         gap->bypassed[PORT_ZOOKEEPER] == PROTECTION_ACLS)

@@ -90,6 +90,7 @@ class Coordd(Store):
         if authority:
             certificate, key = authority.certificate("node", names="IP:127.0.0.1")
             flags += ["--tls-cert", certificate, "--tls-key", key, "--tls-client-ca", authority.ca]
+            flags += [] if access_control else ["--accept-access-gap", "http,etcd"]
             self.scheme, self.options["ca"] = "https", authority.ca
         self.cluster = CoorddCluster(directory, 3, *map(str, flags))
         self.members, self.kill, self.launch = self.cluster.nodes, self.cluster.kill9, self.cluster.launch

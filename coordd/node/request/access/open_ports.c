@@ -224,7 +224,7 @@ bool open_ports_hold(struct node *node, struct call *call)
 bool open_ports_need_read_index(struct node *node, const struct call *call)
 {
     const struct caller *caller = call->work.caller;
-    if (!caller || !caller->gap) return false;
+    if (!caller || !caller->gap || node->settings.ports.ports[caller->gap->port].gap_accepted) return false;
     bool may_lag = !node->leader.term && call->work.operation->kind == OPERATION_COMMAND &&
                    !caller->via_etcd &&
                    (caller->request.size ||
