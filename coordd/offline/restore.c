@@ -2,7 +2,7 @@
  *
  * The file is read twice, so that nothing is created in the directory until all checksums have been
  * verified. */
-#include "coord/gap/access_survey.h"
+#include "coord/primitive/gap/access_survey.h"
 #include "coordd/process/clock.h"
 #include "coordd/commands.h"
 #include "coordd/config/config_ports.h"

@@ -4,6 +4,9 @@
 
 #include "base/arena.h"
 
+struct apply;
+struct operation;
+
 /* Members exchange the values of these two enums, so only append to them. */
 enum client_port { PORT_HTTP, PORT_ETCD, PORT_ZOOKEEPER, CLIENT_PORTS };
 /* What protects a port apart from access control, which covers all ports alike. */
@@ -53,6 +56,8 @@ struct access_gap {
     unsigned withheld;  /* The kinds of data that clients without credentials do not get. */
     unsigned undecided; /* Further kinds, for which the search for ACLs has not ended. */
     bool access_control;
+    /* Only the primitives know what a request concerns, so the node sets this (primitive/gap/request_data.h). */
+    unsigned (*data_of_request)(struct apply *apply, const struct operation *operation, const void *args);
 };
 
 enum protection access_gap_protection(const struct port_settings *settings, enum client_port port);

@@ -3,6 +3,7 @@
 
 #include "coord/gap/gap_denial.h"
 #include "coord/primitive/backup.h"
+#include "coord/primitive/gap/request_data.h"
 #include "coordd/node/context.h"
 #include "coordd/process/log.h"
 #include "coordd/watch/watch.h"
@@ -65,8 +66,10 @@ static struct open_ports *prepared(struct node *node)
 
 static void derive_gaps(struct open_ports *ports)
 {
-    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++)
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
         ports->gaps[port] = access_gap_find(&ports->facts, port);
+        ports->gaps[port].data_of_request = gap_data_of_request;
+    }
 }
 
 static void update(struct node *node, const struct apply *entry)

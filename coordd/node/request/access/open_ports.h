@@ -4,7 +4,7 @@
 #define COORDD_NODE_REQUEST_ACCESS_OPEN_PORTS_H
 
 #include "api/call/mailbox.h"
-#include "coord/gap/access_survey.h"
+#include "coord/primitive/gap/access_survey.h"
 #include "coord/primitive/diagnosis/symptom.h"
 
 struct node;

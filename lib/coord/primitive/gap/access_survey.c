@@ -1,5 +1,5 @@
 /* See access_survey.h. */
-#include "coord/gap/access_survey.h"
+#include "coord/primitive/gap/access_survey.h"
 
 #include "base/hash.h"
 #include "coord/access/backup_access.h"

@@ -1,7 +1,7 @@
 /* Reads the facts for access_gap.h from the state. It searches the znodes' ACLs in steps of bounded cost, and only
  * while they can make a difference. After one pass, it inspects only the znodes that an entry has written. */
-#ifndef COORDD_COORD_GAP_ACCESS_SURVEY_H
-#define COORDD_COORD_GAP_ACCESS_SURVEY_H
+#ifndef COORDD_COORD_PRIMITIVE_GAP_ACCESS_SURVEY_H
+#define COORDD_COORD_PRIMITIVE_GAP_ACCESS_SURVEY_H
 
 #include "base/buffer.h"
 #include "coord/gap/access_gap.h"
