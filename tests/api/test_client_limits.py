@@ -198,12 +198,12 @@ def test_who_closes_its_side_is_not_refused_earlier(own_node):
         def seconds_of_late_ones():
             bad = "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"
             Raw(node.port).send(bad * 500)
-            before, start = refused_by(client, "refusals_per_address", "admin-secret-of-this-test"), time.monotonic()
+            before, start = refused_by(client, "refusals_per_address"), time.monotonic()
             crowd = [Raw(node.port).send(bad) for _ in range(100)]
             for each in crowd:
                 each.socket.shutdown(socket.SHUT_WR)
             assert {each.reply().status for each in crowd} == {404}
-            late = refused_by(client, "refusals_per_address", "admin-secret-of-this-test") > before + 10
+            late = refused_by(client, "refusals_per_address") > before + 10
             return time.monotonic() - start if late else None
 
         assert until(seconds_of_late_ones, "there are too many") > 0.9
@@ -229,6 +229,6 @@ def test_a_late_refusal_shows_nothing_of_others(own_node, tmp_path):
         admin, long = bearer("admin-secret-of-this-test"), "x" * 200
         for _ in range(150):
             Raw(node.port).request("POST", f"/v1/locks/{long}/acquire?owner={long}&wait=10m", admin)
-        until(lambda: b"coordd_http_requests_waiting 149" in client.request("GET", "/metrics").reply().body, "they wait")
+        until(lambda: b"coordd_http_requests_waiting 149" in client.request("GET", "/metrics", admin).reply().body, "they wait")
         for each in guesses:
             assert re.fullmatch("[0-9a-f]{32}", each.reply().headers["coord-request-id"])

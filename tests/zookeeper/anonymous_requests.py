@@ -83,7 +83,8 @@ def operation_request(planted: Planted, name: str) -> tuple[str, str, dict | Non
     maker = KnownMaker(planted.api.document, name, of_operation(dict(planted.known), name))
     schemas, members = planted.api.arguments(name), planted.api.members(name)
     query, body = {}, {}
-    wanted = {"guard.put": ["lock"], "schedule.put": ["every"]}.get(name, [])  # The specification cannot require one of two.
+    # The specification cannot require one of several fields.
+    wanted = {"guard.put": ["lock"], "schedule.put": ["every"], "kv.delete_prefix": ["prefix"]}.get(name, [])
     for key in sorted({*wanted, *described["x-required"], *re.findall(r"{(\w+)}", path)}):
         value = maker.value(schemas[key], key)
         if f"{{{key}}}" in path:
@@ -148,7 +149,7 @@ def http_responses(node: ThreePorts, planted: Planted) -> Iterator[Response]:
                 return
             # A backup is compressed, so it cannot be searched.
             text = str(EVERYTHING) if "snapshot" in path and response.status < 300 else read_body(response, path)
-        is_invalid = response.status in (400, 404, 405, 422) and not re.search(r'"code":"\w+_not_found"', text)
+        is_invalid = response.status in (400, 404, 405, 422) and not re.search(r'"code":"(\w+_not_found|change_refused)"', text)
         invalid += [f"{method} {path}: {text}"] * is_invalid
         wrote = method != "GET" and path not in ("/mcp", "/v1/batch", "/v1/txn", "/v1/cluster/init?") and response.status < 300
         yield Response(f"{method} {path}", f"{response.headers}{text}", wrote)

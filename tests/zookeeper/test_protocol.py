@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.access import ADMIN, make_token
+from tests.support.access import ADMIN, ask
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
 from tests.support.clocks import SHIM, needs_clock_shim
@@ -207,7 +207,7 @@ def test_only_the_list_of_clients_needs_the_right_to_the_metrics(own_node: Calla
     with node.session():
         assert "not executed" in node.word("cons") and "127.0.0.1" not in node.word("stat")
         assert not any("not executed" in node.word(word) for word in "ruok isro envi conf srvr stat mntr wchs".split())
-        make_token(node, "anonymous", ("/metrics", "read"))
+        ask(node, ADMIN, "PUT", "/v1/auth/policies/anonymous", {"rules": [{"path": "/metrics", "may": ["read"]}]})
         assert "127.0.0.1" in node.word("cons")
 
 
