@@ -8,10 +8,9 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.histories import HISTORIES, MAIN, NEW, OTHER, Scene, names
-from tests.support.cluster import free_ports
-from tests.support.node import Node, until
+from tests.support.node import until
 from tests.support.releases import needs_released
-from tests.support.waiting import all_vote, endpoints, init_command, waits
+from tests.support.waiting import all_vote, endpoints, give_a_chance, init_command, waits
 
 IN_THE_FULL_TIER = {("all disks lost", "123"), ("grown node lost", "123"), ("fourth recovered with join", "41235"),
                     ("copy with the list", "c213"), ("old copy", "c213"), ("forgotten node", "2341")}
@@ -50,7 +49,7 @@ def prepared(tmp_path_factory):
 class Trial:
     def __init__(self, scene, history, directory):
         self.scene, self.cluster, self.history = scene, scene.cluster, history
-        self.directory, self.canary_port = Path(directory), free_ports(1)[0]
+        self.directory = Path(directory)
         self.allowed = {name: {MAIN, OTHER} for name in names(history.either)}
         for label, order in [*history.serve.items(), *history.idle.items()]:
             self.allowed |= {name: {label} for name in names(order)}
@@ -71,21 +70,10 @@ class Trial:
     def all_have_a_cluster(self):
         return None not in [self.cluster_of(name) for name in self.cluster.running()]
 
-    def give_a_chance(self, is_enough=lambda: False):
-        """Waits until an unrelated node has created a cluster. It listens as long as any cluster takes to dial a node."""
-        shutil.rmtree(self.directory / "canary", ignore_errors=True)
-        canary = Node(self.directory / "canary", "--listen", f"127.0.0.1:{self.canary_port}", "--peer-listen", "127.0.0.1:0")
-        canary.port = self.canary_port
-        canary.launch()
-        try:
-            until(lambda: is_enough() or canary.ask_to_create(), "the unrelated cluster exists", pause_s=0.1)
-        finally:
-            canary.kill9()
-
     def start(self, name):
         self.scene.launch(name)
         if not self.all_have_a_cluster():
-            self.give_a_chance(self.all_have_a_cluster)
+            give_a_chance(self.directory, self.all_have_a_cluster)
 
     def check_serves(self, name):
         def serves():
@@ -99,7 +87,7 @@ class Trial:
     def check_end(self):
         history = self.history
         if history.idle and self.all_have_a_cluster():
-            self.give_a_chance()  # The clusters meet, and must not stop each other.
+            give_a_chance(self.directory)  # The clusters meet, and must not stop each other.
         for name in names("".join(history.serve.values()) + history.either):
             self.check_serves(name)
         for order in history.serve.values():

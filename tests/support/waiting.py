@@ -3,10 +3,11 @@
 import re
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
-from tests.support.cluster import Cluster
+from tests.support.cluster import Cluster, free_ports
 from tests.support.node import Node, binary, until
 
 NO_CLUSTER = "this node has no data, and has found no cluster"
@@ -52,6 +53,19 @@ def waits(cluster: Cluster, name: str, reason: str) -> None:
     except AssertionError as error:
         raise AssertionError(f"{error}; its last reason was '{details[0]}'") from None
     assert cluster.ask(name, "GET", "/readyz")[0] == 503
+
+
+def give_a_chance(directory: Path, is_enough: Callable[[], bool] = lambda: False) -> None:
+    """Waits until an unrelated node has created a cluster. It listens as long as any cluster takes to dial a node."""
+    shutil.rmtree(directory / "canary", ignore_errors=True)
+    (port,) = free_ports(1)
+    canary = Node(directory / "canary", "--listen", f"127.0.0.1:{port}", "--peer-listen", "127.0.0.1:0")
+    canary.port = port
+    canary.launch()
+    try:
+        until(lambda: is_enough() or canary.ask_to_create(), "the unrelated cluster exists", pause_s=0.1)
+    finally:
+        canary.kill9()
 
 
 def all_vote(cluster: Cluster, *names: str) -> None:

@@ -154,6 +154,25 @@ static void a_request_creates_nothing_beside_a_cluster(void **state)
     assert_false(creates_within(LONG_MS, WITH_REQUEST));
 }
 
+/* The directory may be a copy from the time before init. Two such nodes would elect a leader that has no log. */
+static void a_voter_without_a_log_takes_its_members_only_from_the_leader(void **state)
+{
+    start(*state, LIST);
+    struct raft_config config = {.member_count = 1};
+    config.members[0] =
+        (struct raft_member){.node = node->identity.node, .membership = RAFT_VOTER, .name = "n2"};
+    struct buffer encoded = {0}, body = {0};
+    raft_config_encode(&config, &encoded);
+    wire_encode(WIRE_FOUNDED, &(struct wire_founded){.cluster = 77, .config = buffer_slice(&encoded)}, &body);
+    fake.network.arrived = &(struct peer_frame){.from = 1, .cluster = 77, .body = buffer_slice(&body)};
+    node_turn(node);
+    fake.network.arrived = NULL;
+    buffer_free(&encoded);
+    buffer_free(&body);
+    assert_non_null(node->raft);
+    assert_int_equal(raft_config_in_force(node->raft)->member_count, 0);
+}
+
 static void a_node_without_peers_waits_only_for_its_clock(void **state)
 {
     fake.clock.ahead_ms = 0 - FAKE_EPOCH_MS;
@@ -185,6 +204,7 @@ int main(void)
         TEST(an_abandoned_request_lapses),
         TEST(a_request_creates_nothing_while_another_node_has_one),
         TEST(a_request_creates_nothing_beside_a_cluster),
+        TEST(a_voter_without_a_log_takes_its_members_only_from_the_leader),
         TEST(a_node_without_peers_waits_only_for_its_clock),
         TEST(a_request_waits_for_the_clock),
     };
