@@ -89,6 +89,12 @@ def test_on_all_nodes_concurrently(tmp_path, count):
         assert {each["cluster_id"] for each in results} == {agreed(cluster)["cluster_id"]}
         assert sum(each["created"] for each in results) == len(creators(cluster)) == 1
         works(cluster)
+        (creator,) = creators(cluster)
+        changes = {(f"/cluster/members/{name}", reason)
+                   for name in cluster.nodes.keys() - {creator} for reason in ("added", "role")}
+        until(lambda: changes <= {(event["path"], event["reason"])
+                                  for event in cluster[creator].request("GET", "/v1/events?kind=member")[2]["events"]},
+              "the journal records how each member has joined")
         cluster.end()
 
 

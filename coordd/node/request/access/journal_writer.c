@@ -7,7 +7,8 @@
 #include "coordd/node/propose.h"
 #include "coordd/node/request/writes/proposals.h"
 
-enum { EVENTS_PER_SECOND = 4 };
+/* The creation of a cluster records two events for each member within a second. */
+enum { PERIOD_MS = 10000, EVENTS_PER_PERIOD = 40 };
 
 static void propose_event(struct node *node, const struct journal_entry *entry)
 {
@@ -28,12 +29,12 @@ static void add(struct node *node, enum journal_kind kind, struct slice member, 
                                   .detail = detail};
     if (node_is_below_floor(node)) return; /* The start of a new cluster is no event. */
     entry.time_ms = node_read_time_ms(node);
-    if (node->now_ms >= writer->second_ms + 1000) {
-        writer->second_ms = node->now_ms;
+    if (node->now_ms >= writer->period_ms + PERIOD_MS) {
+        writer->period_ms = node->now_ms;
         writer->count = 0;
     }
     /* The diagnosis needs the outcome of the last backup, and each of these events takes a request. */
-    if (kind == JOURNAL_BACKUP || writer->count++ < EVENTS_PER_SECOND) propose_event(node, &entry);
+    if (kind == JOURNAL_BACKUP || writer->count++ < EVENTS_PER_PERIOD) propose_event(node, &entry);
 }
 
 void journal_writer_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail)

@@ -9,7 +9,7 @@
 struct node;
 
 struct journal_writer {
-    uint64_t second_ms, count; /* The start of the current second and its events, for the rate limit. */
+    uint64_t period_ms, count; /* The start of the current period and its events, for the rate limit. */
     bool removing_self;        /* True during journal_writer_self_removal. */
 };
 
