@@ -2,6 +2,7 @@
  * reads the member list. */
 #include "api/etcd/rpc.h"
 
+#include "base/host_port.h"
 #include "coord/access/auth.h"
 #include "coord/lease/lease.h"
 #include "coord/primitive/cluster.h"
@@ -43,11 +44,11 @@ static uint64_t id_from_hex(struct slice digits)
 static struct slice url_of_peer(struct slice peer, struct arena *arena)
 {
     if (!peer.size) return SLICE("tcp://127.0.0.1:0"); /* In etcd, the list is never empty. */
-    const uint8_t *bracket = peer.data[0] == '[' ? memchr(peer.data, ']', peer.size) : NULL;
-    size_t end = bracket ? (size_t)(bracket - peer.data) : 0;
-    if (!bracket || memchr(peer.data, ':', end)) return arena_printf(arena, "tcp://%.*s", SLICE_ARGS(peer));
-    struct slice host = slice_of(peer.data + 1, end - 1), port = slice_of(bracket + 1, peer.size - end - 1);
-    return arena_printf(arena, "tcp://%.*s%.*s", SLICE_ARGS(host), SLICE_ARGS(port));
+    struct host_port address = host_port_parse(peer);
+    if (memchr(address.host.data, ':', address.host.size))
+        return arena_printf(arena, "tcp://%.*s", SLICE_ARGS(peer));
+    struct slice rest = slice_skip(peer, address.written_host.size);
+    return arena_printf(arena, "tcp://%.*s%.*s", SLICE_ARGS(address.host), SLICE_ARGS(rest));
 }
 
 static struct etcd_member convert_member(const struct cluster_member *member, struct arena *arena)

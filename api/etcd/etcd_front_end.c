@@ -7,6 +7,7 @@
 #include "api/etcd/kv.h"
 #include "api/etcd/version.h"
 #include "api/etcd/watch_frame.h"
+#include "base/host_port.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -199,12 +200,12 @@ static void derive_url(struct slice listen, struct buffer *url)
     bool secure = slice_starts_with(listen, SLICE("https://"));
     char name[HOST_NAME_MAX + 1] = "";
     if (secure) listen = slice_skip(listen, strlen("https://"));
-    const uint8_t *colon = memrchr(listen.data, ':', listen.size);
-    struct slice host = slice_of(listen.data, (size_t)(colon - listen.data)),
-                 port = slice_skip(listen, host.size);
-    if (!host.size || slice_is(host, "*") || slice_is(host, "0.0.0.0") || slice_is(host, "[::]"))
+    struct host_port address = host_port_parse(listen);
+    struct slice host = address.written_host;
+    if (host_is_wildcard(host))
         host = gethostname(name, sizeof name - 1) == 0 && *name ? slice_text(name) : SLICE("localhost");
-    buffer_printf(url, "%s://%.*s%.*s", secure ? "https" : "http", SLICE_ARGS(host), SLICE_ARGS(port));
+    buffer_printf(url, "%s://%.*s:%.*s", secure ? "https" : "http", SLICE_ARGS(host),
+                  SLICE_ARGS(address.port));
 }
 
 static void start(struct port *port, const struct api_settings *settings)

@@ -1,5 +1,6 @@
 #include "api/http/origin_check.h"
 
+#include "base/host_port.h"
 #include "base/memory.h"
 
 #include <arpa/inet.h>
@@ -26,19 +27,12 @@ static bool same_text(struct slice a, const char *lower, size_t size)
 /* Cuts ":PORT" off; addresses in brackets keep them. False when it is no host at all. */
 static bool host_name(struct slice authority, struct slice *name)
 {
-    size_t size = 0, port = 0;
-    if (authority.size && authority.data[0] == '[')
-        while (size < authority.size && authority.data[size++] != ']') continue;
-    else
-        while (size < authority.size && authority.data[size] != ':') size++;
-    *name = slice_of(authority.data, size);
-    for (size_t i = size; i < authority.size; i++) {
-        uint8_t byte = authority.data[i];
-        if (i == size ? byte != ':' : byte < '0' || byte > '9' || ++port > 5) return false;
-    }
-    if (size && name->data[0] == '[') return size > 2 && size <= HOST_MAX && name->data[size - 1] == ']';
-    if (size > 1 && name->data[size - 1] == '.') name->size--;
-    return name->size > 0 && name->size <= HOST_MAX;
+    struct host_port address = host_port_parse(authority);
+    *name = address.written_host;
+    if (!address.is_unambiguous || !address.host.size) return false;
+    if (address.port.size && (!address.is_numeric || address.port.size > PORT_DIGITS_MAX)) return false;
+    if (name->size > 1 && name->data[name->size - 1] == '.') name->size--;
+    return name->size <= HOST_MAX;
 }
 
 static void add_name(struct origin_check *gate, struct slice name)
@@ -61,7 +55,7 @@ static void add_listen_host(struct origin_check *gate, struct slice listen)
     gate->any_address |= slice_starts_with(listen, SLICE(":"));
     if (!host_name(listen, &name)) return;
     add_name(gate, name);
-    gate->any_address |= slice_is(name, "0.0.0.0") || slice_is(name, "[::]") || slice_is(name, "*");
+    gate->any_address |= host_is_wildcard(name);
 }
 
 struct origin_check *origin_check_new(const char *listen, const char *node, const char *hosts)

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/failure.h"
+#include "base/host_port.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,22 +34,17 @@ static const char *wildcard_address(void)
 static struct addrinfo *resolve(const char *listen, char *error, size_t error_size)
 {
     char host[256];
-    const char *colon = strrchr(listen, ':');
-    size_t size = colon ? (size_t)(colon - listen) : 0;
-    bool port = colon && colon[1] && strlen(colon + 1) <= 5 &&
-                strspn(colon + 1, "0123456789") == strlen(colon + 1) &&
-                strtoul(colon + 1, NULL, 10) <= 65535; /* getaddrinfo would read 99999 as 34463. */
-    if (!port || size >= sizeof host) {
+    struct host_port parsed = host_port_parse(slice_text(listen));
+    /* getaddrinfo would read the port 99999 as 34463. */
+    if (!parsed.has_valid_port || parsed.written_host.size >= sizeof host) {
         snprintf(error, error_size, "listen address %s is not HOST:PORT", listen);
         return NULL;
     }
-    bool brackets = size > 2 && listen[0] == '[' && listen[size - 1] == ']';
-    memcpy(host, listen + brackets, size);
-    host[size - (brackets ? 2 : 0)] = 0;
+    bool any = !parsed.written_host.size || slice_is(parsed.host, "*");
+    snprintf(host, sizeof host, "%.*s", SLICE_ARGS(parsed.host));
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV},
                     *address = NULL;
-    int rc = getaddrinfo(host[0] && strcmp(host, "*") != 0 ? host : wildcard_address(), colon + 1, &hints,
-                         &address);
+    int rc = getaddrinfo(any ? wildcard_address() : host, (const char *)parsed.port.data, &hints, &address);
     if (rc) snprintf(error, error_size, "listen address %s: %s", listen, gai_strerror(rc));
     return rc ? NULL : address;
 }
@@ -136,8 +132,8 @@ static bool listen_on_port(struct api *api, const char *listen, struct listener 
     freeaddrinfo(all);
     if (!done || !port)
         return FAILURE(error, error_size, "cannot listen on %s: %s", listen, strerror(saved_errno));
-    buffer_printf(&kind.port->listens, "%s%.*s:%u", kind.secure ? "https://" : "",
-                  (int)(strrchr(listen, ':') - listen), listen, port);
+    struct slice host = host_port_parse(slice_text(listen)).written_host;
+    buffer_printf(&kind.port->listens, "%s%.*s:%u", kind.secure ? "https://" : "", SLICE_ARGS(host), port);
     return true;
 }
 

@@ -1,6 +1,7 @@
 /* The four-letter words, with which monitoring asks for a page of text in place of opening a session. */
 #include "api/zookeeper/port.h"
 
+#include "base/host_port.h"
 #include "coord/primitive/znode/znode_transfer.h"
 
 #include <inttypes.h>
@@ -132,9 +133,7 @@ static struct slice first_port(const struct port *port, bool secure)
 {
     for (struct slice rest = slice_text((const char *)port->listens.data); rest.size;) {
         struct slice address = slice_take_until(&rest, ',');
-        const uint8_t *colon = memrchr(address.data, ':', address.size);
-        if (slice_starts_with(address, SLICE("https://")) == secure)
-            return slice_skip(address, (size_t)(colon - address.data) + 1);
+        if (slice_starts_with(address, SLICE("https://")) == secure) return host_port_parse(address).port;
     }
     return SLICE("-1");
 }

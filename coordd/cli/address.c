@@ -1,5 +1,7 @@
 #include "coordd/cli/address.h"
 
+#include "base/host_port.h"
+
 #include <arpa/inet.h>
 
 static bool is_host_name(const char *host)
@@ -9,27 +11,19 @@ static bool is_host_name(const char *host)
     return !numeric && !host[strspn(host, allowed)] && *host != '-' && *host != '.' && !strstr(host, "..");
 }
 
-static bool parse_port(struct address *address, struct slice text)
-{
-    if (!text.size) return true;
-    if (!slice_take_any(&text, ":")) return false;
-    uint64_t port = slice_take_number(&text, 5);
-    address->port = (uint16_t)port;
-    return !text.size && port && port <= UINT16_MAX;
-}
-
 bool address_parse(struct address *address, struct slice text)
 {
     *address = (struct address){0};
-    bool bracketed = slice_take_any(&text, "[");
-    struct slice rest = text, host = slice_take_until(&rest, bracketed ? ']' : ':');
+    struct host_port parsed = host_port_parse(text);
+    struct slice host = parsed.host;
+    if (!parsed.is_unambiguous || (parsed.has_colon && !(parsed.has_valid_port && parsed.number)))
+        return false;
     if (!host.size || host.size >= sizeof address->host || memchr(host.data, 0, host.size)) return false;
     memcpy(address->host, host.data, host.size);
-    rest = slice_skip(text, host.size);
-    if ((bracketed && !slice_take_any(&rest, "]")) || !parse_port(address, rest)) return false;
-    if (inet_pton(bracketed ? AF_INET6 : AF_INET, address->host, address->ip) != 1)
-        return !bracketed && is_host_name(address->host);
-    address->ip_size = bracketed ? IPV6_SIZE : IPV4_SIZE;
+    address->port = (uint16_t)parsed.number;
+    if (inet_pton(parsed.bracketed ? AF_INET6 : AF_INET, address->host, address->ip) != 1)
+        return !parsed.bracketed && is_host_name(address->host);
+    address->ip_size = parsed.bracketed ? IPV6_SIZE : IPV4_SIZE;
     return true;
 }
 

@@ -1,6 +1,7 @@
 #include "coordd/config/config_check.h"
 
 #include "base/failure.h"
+#include "base/host_port.h"
 #include "base/slice.h"
 
 #include <arpa/inet.h>
@@ -10,11 +11,8 @@ bool check_ports(const char *addresses, uint64_t min_port, char *why, size_t why
 {
     for (size_t size; *addresses; addresses += size + (addresses[size] == ',')) {
         size = strcspn(addresses, ",");
-        const char *colon = memrchr(addresses, ':', size);
-        size_t digits = colon ? strspn(colon + 1, "0123456789") : 0;
-        if (!digits || colon + 1 + digits != addresses + size) continue;
-        unsigned long long port = digits > 9 ? UINT64_MAX : strtoull(colon + 1, NULL, 10);
-        if (port >= min_port && port <= 65535) continue;
+        struct host_port address = host_port_parse(slice_of(addresses, size));
+        if (!address.is_numeric || (address.number >= min_port && address.number <= UINT16_MAX)) continue;
         return FAILURE(why, why_size, "the port in '%.*s' must be from %llu to 65535", (int)size, addresses,
                        (unsigned long long)min_port);
     }
@@ -28,16 +26,9 @@ static struct slice extract_host(struct slice text)
 {
     for (size_t i = 0; i + 3 <= text.size; i++)
         if (memcmp(text.data + i, "://", 3) == 0) return extract_host(slice_skip(text, i + 3));
-    size_t size = 0, colons = 0;
-    bool brackets = text.size && text.data[0] == '[';
-    while (size < text.size && text.data[size] != '/') colons += text.data[size++] == ':';
-    text.size = size;
-    if (brackets) {
-        const uint8_t *end = memchr(text.data, ']', text.size);
-        if (end) text.size = (size_t)(end - text.data) + 1;
-    } else if (colons == 1) {
-        text.size = (size_t)((const uint8_t *)memchr(text.data, ':', text.size) - text.data);
-    }
+    text = slice_take_until(&text, '/');
+    struct host_port address = host_port_parse(text);
+    if (address.bracketed || address.is_unambiguous) text = address.written_host;
     while (text.size > 1 && text.data[text.size - 1] == '.') text.size--;
     return text;
 }

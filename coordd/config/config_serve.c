@@ -1,6 +1,7 @@
 #include "coordd/config/config_serve.h"
 
 #include "api/api.h"
+#include "base/host_port.h"
 #include "base/json.h"
 #include "coord/primitive/cluster.h"
 #include "coordd/config/config_ports.h"
@@ -15,16 +16,8 @@
 static bool has_port(struct slice address)
 {
     enum { HOST_SIZE = 256 };
-    const uint8_t *colon = address.size ? memrchr(address.data, ':', address.size) : NULL;
-    if (!colon || colon - address.data >= HOST_SIZE) return false;
-    struct slice digits = slice_skip(address, (size_t)(colon - address.data) + 1);
-    unsigned port = 0;
-    if (!digits.size || digits.size > 5) return false;
-    for (size_t i = 0; i < digits.size; i++) {
-        if (digits.data[i] < '0' || digits.data[i] > '9') return false;
-        port = port * 10 + (unsigned)(digits.data[i] - '0');
-    }
-    return port <= 65535;
+    struct host_port parsed = host_port_parse(address);
+    return parsed.has_valid_port && parsed.written_host.size < HOST_SIZE;
 }
 
 static bool check_address(const struct config *config, struct slice address, char *error, size_t error_size)
@@ -156,8 +149,9 @@ static bool check_zookeeper(const struct config *config, char *error, size_t err
 
 static bool check_peer_port(const struct config *config, char *error, size_t error_size)
 {
-    const char *listen = config->peer_listen, *colon = listen ? strrchr(listen, ':') : NULL;
-    if (listen && (!colon || !colon[1])) return REJECT("--peer-listen must be HOST:PORT, not '%s'", listen);
+    const char *listen = config->peer_listen;
+    if (listen && !host_port_parse(slice_text(listen)).port.size)
+        return REJECT("--peer-listen must be HOST:PORT, not '%s'", listen);
     if (config->advertise_peer && strlen(config->advertise_peer) >= RAFT_ADDRESS_SIZE)
         return REJECT("--advertise-peer is too long; the maximum is %d bytes", RAFT_ADDRESS_SIZE - 1);
     int files = (config->peer_cert != NULL) + (config->peer_key != NULL) + (config->peer_ca != NULL);

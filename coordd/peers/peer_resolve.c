@@ -1,5 +1,6 @@
 #include "coordd/peers/peer_resolve.h"
 
+#include "base/host_port.h"
 #include "base/memory.h"
 
 #include <fcntl.h>
@@ -21,28 +22,16 @@ struct peer_lookup {
     struct peer_addresses found;
 };
 
-static bool split(const char *address, char host[128], char port[16])
-{
-    const char *colon = strrchr(address, ':');
-    size_t size = colon ? (size_t)(colon - address) : 0;
-    if (!colon || strlen(colon + 1) >= 16 || strlen(colon + 1) == 0) return false;
-    if (size >= 2 && address[0] == '[' && address[size - 1] == ']') {
-        address++;
-        size -= 2;
-    }
-    if (size >= 128) return false;
-    memcpy(host, address, size);
-    host[size] = 0;
-    memcpy(port, colon + 1, strlen(colon + 1) + 1);
-    return true;
-}
-
 static int look_up(const char *address, int flags, struct peer_addresses *found)
 {
     char host[128], port[16];
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = flags}, *list = NULL;
     *found = (struct peer_addresses){.count = 0};
-    bool good = split(address, host, port) && (host[0] || (flags & AI_PASSIVE)); /* ":PORT": every address */
+    struct host_port parsed = host_port_parse(slice_text(address));
+    bool good = parsed.port.size && parsed.port.size < sizeof port && parsed.host.size < sizeof host &&
+                (parsed.host.size || (flags & AI_PASSIVE)); /* ":PORT": every address */
+    snprintf(host, sizeof host, "%.*s", SLICE_ARGS(parsed.host));
+    snprintf(port, sizeof port, "%.*s", SLICE_ARGS(parsed.port));
     int error = good ? getaddrinfo(host[0] ? host : NULL, port, &hints, &list) : EAI_SERVICE;
     for (struct addrinfo *at = list; !error && at && found->count < PEER_ADDRESSES_MAX; at = at->ai_next) {
         memcpy(&found->list[found->count], at->ai_addr, at->ai_addrlen);

@@ -3,6 +3,7 @@
 #include "coordd/peers/peers_internal.h"
 
 #include "base/failure.h"
+#include "base/host_port.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -57,7 +58,7 @@ static bool bind_port(struct peers *peers, const struct peer_addresses *found, c
     /* ":PORT" means all addresses of both IP versions, or of IPv4 on a machine without IPv6. */
     struct sockaddr_in6 any = {.sin6_family = AF_INET6,
                                .sin6_port = htons((uint16_t)port_of(&found->list[0]))};
-    bool no_host = strrchr(peers->listen, ':') == peers->listen;
+    bool no_host = !host_port_parse(slice_text(peers->listen)).written_host.size;
     peers->listen_fd = no_host ? bound_socket((const struct sockaddr *)&any, sizeof any) : -1;
     if (peers->listen_fd < 0)
         peers->listen_fd = bound_socket((const struct sockaddr *)&found->list[0], found->sizes[0]);
@@ -81,12 +82,11 @@ static void find(const char *address, struct peer_addresses *found)
 /* Port 0 lets the system choose: the others must hear which. */
 static void advertise_listen(struct peers *peers, const struct sockaddr_storage *address)
 {
-    const char *colon = strrchr(peers->listen, ':');
-    if (port_of(address) || !colon)
+    struct slice host = host_port_parse(slice_text(peers->listen)).written_host;
+    if (port_of(address))
         snprintf(peers->advertise, sizeof peers->advertise, "%s", peers->listen);
     else
-        snprintf(peers->advertise, sizeof peers->advertise, "%.*s:%u", (int)(colon - peers->listen),
-                 peers->listen, peers->port);
+        snprintf(peers->advertise, sizeof peers->advertise, "%.*s:%u", SLICE_ARGS(host), peers->port);
 }
 
 static bool misconfigured(const struct peers *peers)

@@ -4,6 +4,7 @@
 #include "api/etcd/etcd_front_end.h"
 #include "api/http/http_front_end.h"
 #include "api/zookeeper/zookeeper_front_end.h"
+#include "base/host_port.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/credentials/api_tls.h"
 #include "coordd/process/front_ends.h"
@@ -52,7 +53,6 @@ enum { ADDRESS_SIZE = 300 };
  * Returns false if the node listens only on Unix sockets. */
 static bool local_address(const struct api *api, char address[ADDRESS_SIZE])
 {
-    static const char *const wildcards[] = {"", "0.0.0.0", "[::]", "*"};
     struct slice rest = slice_text(api_listens(api, &http_front_end)), listen;
     do listen = slice_take_until(&rest, ',');
     while (slice_starts_with(listen, SLICE("unix:")));
@@ -60,14 +60,11 @@ static bool local_address(const struct api *api, char address[ADDRESS_SIZE])
     const char *scheme = slice_starts_with(listen, SLICE("https://")) ? "https://" : "";
     listen =
         slice_skip(listen, slice_starts_with(listen, SLICE("http://")) ? strlen("http://") : strlen(scheme));
-    const uint8_t *colon = memrchr(listen.data, ':', listen.size);
-    struct slice host = slice_of(listen.data, (size_t)(colon - listen.data)),
-                 port = slice_skip(listen, host.size);
-    for (size_t i = 0; i < sizeof wildcards / sizeof *wildcards; i++)
-        if (slice_is(host, wildcards[i])) host = SLICE("localhost");
+    struct host_port parsed = host_port_parse(listen);
+    struct slice host = host_is_wildcard(parsed.written_host) ? SLICE("localhost") : parsed.written_host;
     /* With TLS the address stays, because the certificate may not include the name. */
     if (!*scheme && (slice_is(host, "127.0.0.1") || slice_is(host, "[::1]"))) host = SLICE("localhost");
-    snprintf(address, ADDRESS_SIZE, "%s%.*s%.*s", scheme, SLICE_ARGS(host), SLICE_ARGS(port));
+    snprintf(address, ADDRESS_SIZE, "%s%.*s:%.*s", scheme, SLICE_ARGS(host), SLICE_ARGS(parsed.port));
     return true;
 }
 

@@ -1,5 +1,6 @@
 /* coordd health: reports through its exit code whether a node serves requests, for container health
  * checks. */
+#include "base/host_port.h"
 #include "coordd/cli/cli_args.h"
 #include "coordd/commands.h"
 
@@ -25,7 +26,6 @@ static const struct usage usage = {
  * the health endpoints accept plain HTTP even on a TLS listener. */
 static const char *local_endpoint(char text[300])
 {
-    static const char *const wildcards[] = {"", "*", "0.0.0.0", "[::]"};
     const char *listen = getenv("COORDD_LISTEN");
     if (!listen) return NULL;
     listen += strspn(listen, " \"'"); /* Docker's env files keep the quotes around a value */
@@ -37,15 +37,10 @@ static const char *local_endpoint(char text[300])
         return text;
     }
     size_t from = scheme && scheme < listen + size ? (size_t)(scheme - listen) + 3 : 0;
-    const char *port = memrchr(listen + from, ':', size - from);
-    int host = port ? (int)(port - listen - (ptrdiff_t)from) : 0;
-    if (!port) return NULL;
-    bool any = false;
-    for (size_t i = 0; i < sizeof wildcards / sizeof *wildcards; i++)
-        any |=
-            strlen(wildcards[i]) == (size_t)host && strncmp(wildcards[i], listen + from, (size_t)host) == 0;
-    snprintf(text, 300, "http://%.*s%.*s", any ? 9 : host, any ? "127.0.0.1" : listen + from,
-             (int)(listen + size - port), port);
+    struct host_port address = host_port_parse(slice_of(listen + from, size - from));
+    if (!address.has_colon) return NULL;
+    struct slice host = host_is_wildcard(address.written_host) ? SLICE("127.0.0.1") : address.written_host;
+    snprintf(text, 300, "http://%.*s:%.*s", SLICE_ARGS(host), SLICE_ARGS(address.port));
     return text;
 }
 

@@ -203,15 +203,15 @@ static const char *wildcard_host(void)
 
 static bool open_sockets(struct dns_listener *listener, const char *address, char *error, size_t error_size)
 {
-    char text[512];
+    char text[512], port[sizeof "65535"];
     struct address parsed;
     struct addrinfo *found;
     snprintf(text, sizeof text, "%s%s", *address == ':' ? wildcard_host() : "", address);
     if (!address_parse(&parsed, slice_text(text)) || !parsed.port)
         return FAILURE(error, error_size,
                        "the address must be HOST:PORT or :PORT, with a port from 1 to 65535");
-    int code = getaddrinfo(parsed.host, strrchr(text, ':') + 1, &(struct addrinfo){.ai_socktype = SOCK_DGRAM},
-                           &found);
+    snprintf(port, sizeof port, "%u", parsed.port);
+    int code = getaddrinfo(parsed.host, port, &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &found);
     if (code) return FAILURE(error, error_size, "%s", gai_strerror(code));
     listener->udp = open_socket(found, SOCK_DGRAM);
     if (listener->udp >= 0) listener->tcp = open_socket(found, SOCK_STREAM);

@@ -1,6 +1,7 @@
 #include "coordd/cli/http/endpoints.h"
 
 #include "base/failure.h"
+#include "base/host_port.h"
 #include "base/memory.h"
 
 #include <arpa/inet.h>
@@ -42,14 +43,12 @@ static bool parse_one(struct arena *arena, struct endpoint *endpoint, const char
     endpoint->text = text;
     endpoint->name =
         copy_text(arena, copy_text(arena, "", text, (size_t)(authority - text)), host, strlen(host));
-    endpoint->host = *host == '[' ? copy_text(arena, "", host + 1, strcspn(host + 1, "]"))
-                                  : copy_text(arena, "", host, strcspn(host, ":/"));
+    struct host_port address = host_port_parse(slice_of(host, strcspn(host, "/")));
+    endpoint->host = copy_text(arena, "", (const char *)address.host.data, address.host.size);
     endpoint->tls = has_scheme(text, "https://");
-    const char *port = host + strcspn(host, *host == '[' ? "]" : ":/");
-    port += *port == ']';
-    endpoint->port = *port == ':' ? strtol(port + 1, NULL, 10) : 0;
+    endpoint->port = address.number <= UINT16_MAX ? (long)address.number : 0;
     if (!endpoint->port) endpoint->port = endpoint->tls ? 443 : 80;
-    return *endpoint->host && (endpoint->tls || has_scheme(text, "http://"));
+    return *endpoint->host && *host != ':' && (endpoint->tls || has_scheme(text, "http://"));
 }
 
 /* All clients of a process get the same order, because they share what they know about each node. */

@@ -1,5 +1,6 @@
 #include "coord/primitive/group/operations/group_text.h"
 
+#include "base/host_port.h"
 #include "base/json_field.h"
 #include "coord/budget.h"
 #include "coord/legacy/legacy.h"
@@ -15,8 +16,7 @@
 
 enum {
     LISTED_MAX = 10000,
-    TARGETS_BYTES_MAX = 8 * 1024 * 1024, /* Beyond this size, targets have no tags. */
-    PORT_MAX = 65535,
+    TARGETS_BYTES_MAX = 8 * 1024 * 1024,   /* Beyond this size, targets have no tags. */
     SOCKET_MAX = sizeof "unix:" - 1 + 107, /* the longest path that Linux binds, with its end 108 bytes */
 };
 
@@ -75,20 +75,11 @@ static bool is_host_name(struct slice text)
 /* HOST or HOST:PORT, as both programs understand it. */
 static bool is_address(struct slice address)
 {
-    struct slice rest = address, host;
-    bool six = address.size && address.data[0] == '[';
-    if (six) {
-        rest = slice_skip(rest, 1);
-        host = slice_take_until(&rest, ']');
-        if (rest.size && rest.data[0] != ':') return false;
-        if (address.data[address.size - 1] != ']' && !rest.size) return false;
-        if (rest.size) rest = slice_skip(rest, 1);
-    } else {
-        host = slice_take_until(&rest, ':');
-    }
-    bool with_port = host.size + (six ? 2u : 0u) < address.size;
-    if (with_port && (!is_number(rest, 5, PORT_MAX) || is_number(rest, 5, 0))) return false;
-    if (six) return is_ipv6(host);
+    struct host_port parsed = host_port_parse(address);
+    struct slice host = parsed.host;
+    if (!parsed.is_unambiguous) return false;
+    if (parsed.has_colon && (!parsed.has_valid_port || !parsed.number)) return false;
+    if (parsed.bracketed) return is_ipv6(host);
     return all_of(host, "0123456789.") ? is_ipv4(host) : is_host_name(host);
 }
 
