@@ -85,8 +85,8 @@ struct call_response {
 enum call_wait {
     CALL_UNHELD,            /* It has just arrived, or it has its response. */
     CALL_AWAITS_ENTRY,      /* a command that waits for its entry or for a later grant (pending.h) */
-    CALL_AWAITS_READ_ROUND, /* a read, a renewal or an access check (read_index.h) */
-    CALL_AWAITS_TTLS,       /* a response that lacks the remaining TTLs of its leases (read_index.h) */
+    CALL_AWAITS_READ_ROUND, /* a read, a renewal or an access check (question.h) */
+    CALL_AWAITS_TTLS,       /* a response that lacks the remaining TTLs of its leases (question.h) */
     CALL_AWAITS_CLUSTER,    /* an operation on the cluster itself (cluster_request.h) */
     CALL_AWAITS_BACKUP,     /* a backup that is not written yet (backups.h) */
     CALL_AWAITS_READ_TIME,  /* a read that waits for its share of a turn (reads.h) */

@@ -33,8 +33,9 @@
 #include "coordd/node/request/access/authorize.h"
 #include "coordd/node/request/holders.h"
 #include "coordd/node/request/pending.h"
+#include "coordd/node/request/reads/question.h"
+#include "coordd/node/request/reads/question_ttls.h"
 #include "coordd/node/request/writes/proposals.h"
-#include "coordd/node/request/read_index.h"
 #include "coordd/node/request/reads/reads.h"
 #include "coordd/node/request/reads/renewals.h"
 #include "coordd/node/request/requests.h"
@@ -148,7 +149,9 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     leader_tasks_propose(node);
     proposals_send(node);
     receipts_turn(node);
-    read_index_send(node);
+    renewals_review_pause(node);
+    known_ttls_turn(node);
+    questions_send(node);
     members_tick(node);
     cluster_request_tick(node);
     levels_tick(node);
@@ -217,13 +220,15 @@ static void stop_when_idle(struct node *node)
 /* Renewals are served first, and their responses do not wait for slow reads. */
 static void serve_read_rounds(struct node *node)
 {
-    read_index_respond(node);
+    question_ttls_add_all(node); /* These responses come from the entries that were just applied. */
+    questions_serve(node);
+    question_ttls_add_all(node); /* These come from the questions. */
     leader_tasks_confirmed(node);
     if (reads_are_slow(node)) {
         pending_deliver(node->pending);
         peers_flush(node->peers);
     }
-    read_index_add_calls(node, reads_serve(node));
+    requests_serve_reads(node);
 }
 
 /* On the leader, entries that are already committed and persisted do not wait for the flush of newer
@@ -274,7 +279,7 @@ bool node_turn(struct node *node)
     watches_turn(node->watches);
     member_loads_tick(node);
     requests_rerun_reads(node, watches_due(node->watches));
-    read_index_add_calls(node, reads_serve(node));
+    requests_serve_reads(node);
     backups_write(node);
     pending_deliver(node->pending);
     watches_post(node->watches);

@@ -9,10 +9,10 @@
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/leader/observations.h"
+#include "coordd/node/request/reads/question.h"
 #include "coordd/node/request/writes/admission.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/writes/proposals.h"
-#include "coordd/node/request/read_index.h"
 #include "coordd/watch/discovery_loads.h"
 #include "coordd/watch/watch.h"
 

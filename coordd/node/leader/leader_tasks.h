@@ -13,7 +13,7 @@ struct leader_tasks {
 
 /* Call this in each turn. It does nothing on a follower. */
 void leader_tasks_propose(struct node *node);
-/* Passes the newest confirmed read round to the tasks that wait for one. Call it after read_index_respond, so
+/* Passes the newest confirmed read round to the tasks that wait for one. Call it after questions_serve, so
  * that every renewal which arrived before that round has taken effect. */
 void leader_tasks_confirmed(struct node *node);
 

@@ -5,11 +5,11 @@
 #include "coord/primitive/group/rows/heartbeats.h"
 #include "coord/journal/journal.h"
 #include "coord/lease/lease_clock.h"
+#include "coordd/node/request/reads/question.h"
 #include "coordd/process/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/request/writes/follower_streams.h"
 #include "coordd/node/request/access/journal_writer.h"
-#include "coordd/node/request/read_index.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/time/entry_time.h"
 

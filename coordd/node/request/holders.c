@@ -49,7 +49,7 @@ static void refuse_all(struct node *node, enum call_wait wait, enum outcome outc
         break;
     case CALL_AWAITS_READ_ROUND:
     case CALL_AWAITS_TTLS:
-        read_index_reject(node, outcome, "", true);
+        questions_fail(node, outcome, "", true);
         break;
     case CALL_AWAITS_CLUSTER:
         cluster_request_end(node, outcome);

@@ -22,7 +22,6 @@
 #include "coordd/node/request/reads/question_read.h"
 #include "coordd/node/request/reads/question_remote.h"
 #include "coordd/node/request/reads/question_renewal.h"
-#include "coordd/node/request/read_index.h"
 #include "coordd/node/request/reads/reads.h"
 #include "coordd/node/request/handoffs/receipts.h"
 #include "coordd/node/request/reads/renewals.h"

@@ -14,6 +14,8 @@ void requests_calls(struct node *node, struct call_chain calls);
 void requests_gone(struct node *node, struct notice_chain gone);
 /* Runs reads again whose wait for a change has ended. */
 void requests_rerun_reads(struct node *node, struct call_chain calls);
+/* Runs the reads that are ready, and creates the questions that they or their responses still need. */
+void requests_serve_reads(struct node *node);
 /* Submits the calls of postponed.h again. */
 void requests_retry_postponed(struct node *node);
 /* Rejects the calls that have waited too long for a leader, a session or a quorum, and ends the

@@ -72,13 +72,13 @@ static inline void turn(void)
     renewals_begin_turn(node, world.busy_ms);
     requests_propose_cancels(node);
     leader_tasks_propose(node);
-    read_index_send(node);
+    fake_node_send_questions(node);
     net_turn(world.net, node->identity.node);
     apply_committed(node);
-    read_index_respond(node);
+    fake_node_serve_questions(node);
     leader_tasks_confirmed(node);
     reads_begin_turn(node);
-    read_index_add_calls(node, reads_serve(node));
+    requests_serve_reads(node);
     fake_take_responses(node->pending);
     arena_reset(&node->turn);
 }

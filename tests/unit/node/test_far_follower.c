@@ -43,7 +43,7 @@ static const char *with_lease(const char *prefix)
 static struct call *submit(const char *operation, const char *arguments)
 {
     struct call *call = new_call(&follower, operation, arguments);
-    read_index_add_call(&follower, call);
+    fake_node_add_question(&follower, call);
     return call;
 }
 
@@ -51,7 +51,7 @@ static struct call *submit(const char *operation, const char *arguments)
 static void exchange(void)
 {
     follower.now_ms = follower.saved_ms += DELEGATION_WAIT_MS;
-    read_index_send(&follower);
+    fake_node_send_questions(&follower);
     const void *request = fake_take_frame(0, WIRE_READ_INDEX), *renewal = fake_take_frame(0, WIRE_RENEW);
     if (request) question_remote_leases(&world.leader, follower_id(), request);
     if (renewal) question_remote_renewal(&world.leader, follower_id(), renewal);
@@ -63,8 +63,8 @@ static void exchange(void)
     if (reply) questions_receive_reply(&follower, reply);
     if (renewed) question_renewal_receive(&follower, renewed);
     pending_clock(follower.pending, follower.leases, follower.now_ms);
-    read_index_respond(&follower);
-    read_index_add_calls(&follower, reads_serve(&follower));
+    fake_node_serve_questions(&follower);
+    requests_serve_reads(&follower);
     fake_take_responses(follower.pending);
 }
 
@@ -91,7 +91,7 @@ static void a_renewal_does_not_wait_for_missing_entries(void **state)
     follower.readiness.lagging = true;
     const struct call *third = submit("lease.renew", with_lease("id"));
     assert_int_equal(readiness_of_call(&follower, third).outcome, OUTCOME_OK);
-    read_index_reject(&follower, OUTCOME_NODE_UNAVAILABLE, "", true);
+    questions_fail(&follower, OUTCOME_NODE_UNAVAILABLE, "", true);
     exchange();
     assert_true(remaining_ms(third));
     follower.now_ms += SESSION_TTL_MS;
@@ -173,7 +173,7 @@ static void rejecting_a_granted_hold_stream_ends_the_session(void **state)
     assert_int_equal(follower.request.session.id, SESSION);
     call->work.hold = &hold;
     CHAIN_APPEND(&follower.pending->unresolved, &unresolved, link);
-    read_index_respond(&follower);
+    fake_node_serve_questions(&follower);
     requests_reject_overdue(&follower);
     fake_take_responses(follower.pending);
     assert_int_equal(call->response.outcome, OUTCOME_OUTCOME_UNKNOWN);
@@ -206,7 +206,7 @@ static void a_large_response_is_not_repeated_while_it_may_be_on_its_way(void **s
 static size_t answer_forwarded_queries(size_t bytes)
 {
     static const uint8_t data[FORWARDED_RESULT_MAX];
-    read_index_send(&follower);
+    fake_node_send_questions(&follower);
     size_t count = fake_count_frames(WIRE_CALL);
     for (size_t i = 0; i < fake.network.count; i++) {
         if (fake.network.frames[i].kind != WIRE_CALL) continue;
@@ -231,7 +231,7 @@ static void unexpectedly_large_responses_take_bounded_memory_and_are_all_served(
     CHAIN_EACH (request, &follower.request.questions.all, link) held_bytes += arena_size(&request->received);
     assert_in_range(held_bytes, BYTES, 2 * FORWARDED_RESULT_MAX);
     do {
-        read_index_respond(&follower);
+        fake_node_serve_questions(&follower);
         fake_take_responses(follower.pending);
         for (size_t i = 0; i < QUERIES; i++) response_backlog_remove(calls[i]);
     } while (answer_forwarded_queries(BYTES));

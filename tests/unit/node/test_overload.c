@@ -345,7 +345,7 @@ static struct call *send_batch(uint64_t lease, size_t bytes)
     snprintf(arguments, sizeof arguments, "id=L%llx", (unsigned long long)lease);
     struct call *call = new_call(&world.leader, "lease.renew", arguments);
     call->request.size = bytes;
-    read_index_add_call(&world.leader, call);
+    fake_node_add_question(&world.leader, call);
     return call;
 }
 
@@ -367,7 +367,7 @@ static void slow_reads_take_turns_and_those_of_departed_clients_never_run(void *
     (void)state;
     step_us = READS_BUDGET_US;
     for (size_t i = 0; i < 4; i++)
-        read_index_add_call(&world.leader, reads[i] = new_call(&world.leader, "lock.list", ""));
+        fake_node_add_question(&world.leader, reads[i] = new_call(&world.leader, "lock.list", ""));
     const struct call *renewal = send_renewal(lease);
     for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->response.outcome; ms += TURN_MS) run_connected(TURN_MS);
     assert_int_equal(renewal->response.outcome, OUTCOME_OK);
@@ -417,10 +417,10 @@ static void reads_continue_if_all_turns_are_long_and_renewals_stall(void **state
 static void commit_unapplied(const struct operation *operation, const void *args)
 {
     uint64_t index = node_propose(&world.leader, operation, args, 0, 0);
-    read_index_send(&world.leader);
+    fake_node_send_questions(&world.leader);
     for (int i = 0; i < 4; i++) net_turn(world.net, world.leader.identity.node), net_deliver_all(world.net);
     assert_true(raft_committed(world.leader.raft) >= index);
-    read_index_respond(&world.leader);
+    fake_node_serve_questions(&world.leader);
 }
 
 static void a_renewal_waits_for_a_committed_revocation(void **state)
@@ -481,8 +481,8 @@ static void only_a_few_large_batches_are_in_flight(void **state)
     (void)state;
     step_us = 0;
     for (size_t i = 0; i < CALLS_MAX; i++) batches[i] = send_batch(lease, BATCH_WINDOW_BYTES / 2);
-    read_index_send(&world.leader);
-    read_index_send(&world.leader);
+    fake_node_send_questions(&world.leader);
+    fake_node_send_questions(&world.leader);
     assert_int_equal(begun_count(), 2);
     run_connected(AMPLE_MS);
     for (size_t i = 0; i < CALLS_MAX; i++) assert_int_equal(batches[i]->response.outcome, OUTCOME_OK);

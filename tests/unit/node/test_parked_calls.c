@@ -50,8 +50,8 @@ static struct call *new_poll(const struct operation *operation)
 
 static void run_through_leader(struct call *call)
 {
-    read_index_add_call(&follower, call);
-    read_index_send(&follower);
+    fake_node_add_question(&follower, call);
+    fake_node_send_questions(&follower);
     const void *request = fake_take_frame(0, WIRE_READ_INDEX), *query = fake_take_frame(0, WIRE_CALL);
     if (request) question_remote_leases(&world.leader, follower_id(), request);
     if (query) question_remote_query(&world.leader, follower_id(), call->work.operation, query);
@@ -60,9 +60,9 @@ static void run_through_leader(struct call *call)
     if (query) question_read_receive(&follower, fake_take_frame(0, WIRE_ANSWER));
     apply_committed(&follower);
     node_publish_state(&follower);
-    read_index_respond(&follower);
+    fake_node_serve_questions(&follower);
     reads_begin_turn(&follower);
-    read_index_add_calls(&follower, reads_serve(&follower));
+    requests_serve_reads(&follower);
 }
 
 /* Returns whether the poll has waited. A poll of a missing lease, for example, does not. */

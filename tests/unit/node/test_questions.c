@@ -1,6 +1,7 @@
 // links: node_fake support
 /* Every kind of question, in every state, meets a change of the leader, a timeout, a disconnect and a shutdown. */
 #include "coord/level.h"
+#include "coordd/node/request/reads/question_ttls.h"
 #include "tests/unit/node/leader_world.h"
 
 enum kind { READ, LEADER_QUERY, ACCESS_CHECK, RENEWAL, DELEGATED_RENEWAL, TTLS, SESSION, KINDS };
@@ -23,7 +24,7 @@ static void set_response_aside(void)
     coord_query(&apply, call->work.operation, call->work.args);
     pending_reply(follower.pending, call, apply.answers.first, follower.apply.index);
     node->pending->unresolved = pending_unresolved(follower.pending);
-    read_index_add_calls(node, (struct call_chain){0});
+    question_ttls_add_all(node);
 }
 
 static void ask(uint64_t lease)
@@ -44,7 +45,7 @@ static void ask(uint64_t lease)
     if (kind == TTLS)
         set_response_aside();
     else
-        read_index_add_call(node, call);
+        fake_node_add_question(node, call);
 }
 
 static void deliver_to_leader(void)
@@ -69,11 +70,11 @@ static void exchange_frames(void)
 
 static void expect_success(void)
 {
-    read_index_send(node);
+    fake_node_send_questions(node);
     exchange_frames();
     apply_committed(&follower);
-    read_index_respond(node);
-    read_index_add_calls(node, reads_serve(node));
+    fake_node_serve_questions(node);
+    requests_serve_reads(node);
     assert_null(node->request.questions.all.first);
     if (kind == SESSION)
         assert_true(node->request.session.until_ms > node->now_ms);
@@ -103,7 +104,7 @@ static void run_case(enum question_state state, void (*event)(void))
     apply_committed(&follower);
     node = state == QUESTION_IN_ROUND ? &world.leader : &follower;
     ask(lease);
-    if (state != QUESTION_QUEUED) read_index_send(node);
+    if (state != QUESTION_QUEUED) fake_node_send_questions(node);
     if (state == QUESTION_CONFIRMED) exchange_frames();
     assert_int_equal(node->request.questions.all.first->state, state);
     event();
@@ -123,7 +124,7 @@ static void change_leader(void)
     const struct question *question = node->request.questions.all.first;
     questions_restart(node);
     if (node == &follower) exchange_frames();
-    read_index_respond(node);
+    fake_node_serve_questions(node);
     assert_ptr_equal(node->request.questions.all.first, question);
     assert_int_equal(question->state, QUESTION_QUEUED);
     assert_int_equal(arena_size(&question->received), 0);
@@ -134,10 +135,10 @@ static void time_out(void)
 {
     node->leader.unknown_since_ms = node->now_ms;
     node->now_ms += node_hold_ms(node) - 1;
-    read_index_reject(node, OUTCOME_NO_LEADER, "", false);
+    questions_fail(node, OUTCOME_NO_LEADER, "", false);
     assert_non_null(node->request.questions.all.first);
     node->saved_ms = ++node->now_ms;
-    read_index_reject(node, OUTCOME_NO_LEADER, "", false);
+    questions_fail(node, OUTCOME_NO_LEADER, "", false);
     if (kind >= TTLS)
         assert_non_null(node->request.questions.all.first);
     else
@@ -147,7 +148,7 @@ static void time_out(void)
 static void disconnect(void)
 {
     if (kind != SESSION) call->abandoned = true;
-    read_index_respond(node);
+    fake_node_serve_questions(node);
     if (kind < RENEWAL)
         expect_failure(OUTCOME_OVERLOADED);
     else
@@ -156,7 +157,7 @@ static void disconnect(void)
 
 static void shut_down(void)
 {
-    read_index_reject(node, OUTCOME_SHUTTING_DOWN, "", true);
+    questions_fail(node, OUTCOME_SHUTTING_DOWN, "", true);
     if (kind == SESSION)
         expect_success();
     else
@@ -166,7 +167,7 @@ static void shut_down(void)
 static void depose_leader(void)
 {
     deliver_to_leader();
-    read_index_send(&world.leader);
+    fake_node_send_questions(&world.leader);
     assert_non_null(world.leader.request.questions.all.first);
     questions_restart(&world.leader);
     exchange_frames();
@@ -177,7 +178,7 @@ static void fall_behind(void)
 {
     commit_words("kv.put", "key=k value=v");
     exchange_frames();
-    read_index_respond(node);
+    fake_node_serve_questions(node);
     assert_int_equal(node->request.questions.all.first == NULL, kind == DELEGATED_RENEWAL);
     expect_success();
 }

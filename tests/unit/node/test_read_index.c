@@ -1,7 +1,6 @@
 // links: node_fake
 /* Questions to the leader: which of its words answer them. */
 #include "coord/lease/lease_clock.h"
-#include "coordd/node/request/read_index.h"
 
 #include "tests/unit/node/fake/node.h"
 
@@ -25,8 +24,8 @@ static int open_node(void **state)
 static void turn(struct node *node, uint64_t at_ms)
 {
     node->now_ms = node->saved_ms = at_ms;
-    read_index_send(node);
-    read_index_respond(node);
+    fake_node_send_questions(node);
+    fake_node_serve_questions(node);
     sent_count += fake_count_frames(WIRE_READ_INDEX);
     const struct wire_read_index *newest = fake_take_frame(0, WIRE_READ_INDEX);
     if (newest) sent = *newest;
@@ -109,12 +108,12 @@ static void a_read_is_refused_when_the_session_is_late(void **state)
     struct node *node = *state;
     struct call call = {.request = {.operation = operation_by_name(SLICE("lock.list")), .arrived_ms = 10000}};
     call_begin_work(&call);
-    read_index_add_call(node, &call);
+    fake_node_add_question(node, &call);
     turn(node, 12000);
-    read_index_reject(node, OUTCOME_STARTING, "", false);
+    questions_fail(node, OUTCOME_STARTING, "", false);
     assert_int_equal(call.response.outcome, 0);
     fake.session_is_late = true;
-    read_index_reject(node, OUTCOME_STARTING, "", false);
+    questions_fail(node, OUTCOME_STARTING, "", false);
     assert_int_equal(call.response.outcome, OUTCOME_STARTING);
     arena_free(&call.arena);
 }

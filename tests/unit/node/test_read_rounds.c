@@ -20,7 +20,7 @@ static bool lease_exists(uint64_t lease)
 static const struct call *send_read(void)
 {
     struct call *call = new_call(&world.leader, "lock.list", "");
-    read_index_add_call(&world.leader, call);
+    fake_node_add_question(&world.leader, call);
     return call;
 }
 
@@ -29,7 +29,7 @@ static const struct call *send_renewal(uint64_t lease)
     char arguments[32];
     snprintf(arguments, sizeof arguments, "id=L%llx", (unsigned long long)lease);
     struct call *call = new_call(&world.leader, "lease.renew", arguments);
-    read_index_add_call(&world.leader, call);
+    fake_node_add_question(&world.leader, call);
     return call;
 }
 

@@ -1,7 +1,6 @@
 // links: daemon
 /* Reads whose wait is over. */
 #include "coordd/node/context.h"
-#include "coordd/node/request/read_index.h"
 #include "coordd/node/request/requests.h"
 #include "coordd/node/wakeup.h"
 

@@ -63,6 +63,7 @@ void known_ttls_turn(struct node *node)
 {
     struct known_ttls *known = &node->request.known_ttls;
     struct wire_ttls wanted = {.session = node->request.session.id, .at_ms = node->now_ms};
+    if (node->leader.term || !node_open_term(node)) return;
     known->predict_until_us = 0;
     if (!wanted.session || !node->pending->by_number.count ||
         node->now_ms < known->wanted_ms + WANTED_EVERY_MS)

@@ -40,7 +40,7 @@ struct list known_ttls_leases_of(const struct answer *answer, struct arena *aren
 /* Returns their remaining TTLs on the leader. The list is valid until node->arena is reset. */
 struct list known_ttls_remaining(struct node *node, struct list leases);
 
-/* A follower calls this in each turn, before it sends its read requests. */
+/* Call this in each turn, before questions_send. It acts only on a follower. */
 void known_ttls_turn(struct node *node);
 /* Whether it is worth running a read on the local state in advance. */
 bool known_ttls_may_predict(struct node *node);

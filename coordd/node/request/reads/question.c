@@ -127,10 +127,10 @@ static void send_first_frame(struct node *node, struct question *question)
     send_frame(node, question);
 }
 
-void questions_send(struct node *node, bool pauses)
+void questions_send(struct node *node)
 {
     struct question_window window = {0};
-    node->request.questions.holds_back = pauses;
+    node->request.questions.holds_back = node->request.renewals.pause_until_ms != 0;
     if (!node_open_term(node)) return;
     CHAIN_EACH (question, &node->request.questions.all, link) {
         bool admitted = !question->kind->admit || question->kind->admit(node, question, &window);
@@ -186,19 +186,20 @@ static uint64_t first_check_ms(const struct node *node, const struct question *q
     return question->arrived_ms + node->settings.heartbeat_ms;
 }
 
-void questions_fail(struct node *node, struct question_failure *failure)
+bool questions_fail(struct node *node, enum outcome outcome, const char *detail, bool all)
 {
+    struct question_failure failure = {.outcome = outcome, .detail = detail, .ends_all = all};
     CHAIN_EACH (question, &node->request.questions.all, link) {
         const struct question_kind *kind = question->kind;
         if (!question->call) continue;
-        bool fails =
-            failure->ends_all && !(kind->survives && kind->survives(node, question, failure->outcome));
+        bool fails = all && !(kind->survives && kind->survives(node, question, outcome));
         if (!fails && kind->is_overdue && node->now_ms >= first_check_ms(node, question))
             fails = kind->is_overdue(node, question);
         if (!fails) continue;
-        kind->fail(node, question, failure);
+        kind->fail(node, question, &failure);
         question_end(node, question);
     }
+    return failure.drops_hold;
 }
 
 uint64_t questions_next_ms(const struct node *node)

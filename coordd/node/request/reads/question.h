@@ -52,7 +52,7 @@ struct question_failure {
     enum outcome outcome;
     const char *detail;
     bool ends_all;   /* Otherwise only overdue questions fail. */
-    bool drops_hold; /* A result: see read_index_reject. */
+    bool drops_hold; /* A result: see questions_fail. */
 };
 
 /* The two serve functions and end_early return true if the question has ended. Every kind needs serve_in_round, this
@@ -89,7 +89,7 @@ struct questions {
     struct map sent;       /* Those that are SENT, by number. */
     uint64_t last_number;
     uint64_t replied_ms; /* When the leader last confirmed a question of this node. */
-    bool holds_back;
+    bool holds_back;     /* Other work waits for some questions to end. */
 };
 
 /* Questions are numbered from last_number + 1. */
@@ -97,12 +97,15 @@ void questions_open(struct node *node, uint64_t last_number);
 /* Returns a number that no question has, for any other frame that the leader responds to. */
 uint64_t questions_take_number(struct node *node);
 void questions_free(struct node *node);
-/* Opens read rounds, or sends frames. `pauses` means that other work waits for some questions to end. */
-void questions_send(struct node *node, bool pauses);
+/* Opens read rounds, or sends frames. Call it before the Raft output is taken. */
+void questions_send(struct node *node);
+/* Serves or queues every question that is ready. Call it after applying entries. */
 void questions_serve(struct node *node);
 /* Starts this node's questions again and drops those of followers, because the leader has changed. */
 void questions_restart(struct node *node);
-void questions_fail(struct node *node, struct question_failure *failure);
+/* Rejects the calls that have waited too long, or all calls. Returns true if one of them was a hold stream
+ * whose command has run. The node's session may then hold a grant that no stream will release. */
+bool questions_fail(struct node *node, enum outcome outcome, const char *detail, bool all);
 uint64_t questions_next_ms(const struct node *node);
 void questions_receive_reply(struct node *node, const struct wire_read_index_reply *reply);
 

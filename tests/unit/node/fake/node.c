@@ -3,6 +3,7 @@
 #include "coord/lease/lease_clock.h"
 #include "coord/primitive/group/rows/heartbeats.h"
 #include "coordd/config/config_node.h"
+#include "coordd/node/request/reads/question_ttls.h"
 #include "coordd/watch/watch.h"
 #include "tests/support/calls.h"
 #include "tests/unit/node/fake/node.h"
@@ -88,6 +89,28 @@ struct raft *fake_node_new_core(const struct node *node, const struct raft_confi
                                      .batch_bytes_max = 1,
                                      .inflight_max = 1};
     return raft_new(&settings, &(struct raft_restored){.config = *config}, node->now_ms);
+}
+
+void fake_node_add_question(struct node *node, struct call *call)
+{
+    if (call->work.operation->kind == OPERATION_RENEWAL)
+        question_renewal_add(node, call);
+    else
+        question_read_add(node, call);
+}
+
+void fake_node_send_questions(struct node *node)
+{
+    renewals_review_pause(node);
+    known_ttls_turn(node);
+    questions_send(node);
+}
+
+void fake_node_serve_questions(struct node *node)
+{
+    question_ttls_add_all(node);
+    questions_serve(node);
+    question_ttls_add_all(node);
 }
 
 void fake_node_apply(struct node *node, uint64_t term, struct command *command, struct apply *apply)

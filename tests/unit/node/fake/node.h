@@ -132,6 +132,11 @@ int fake_node_tear_down(void **state);
 struct raft *fake_node_new_core(const struct node *node, const struct raft_config *config);
 /* Applies the next command of the fake log, as applying.c does. The results are in node->arena. */
 void fake_node_apply(struct node *node, uint64_t term, struct command *command, struct apply *apply);
+/* Adds the question of a renewal or a read, without the checks of requests_calls. */
+void fake_node_add_question(struct node *node, struct call *call);
+/* The steps of node_turn that concern questions, before and after it applies entries. */
+void fake_node_send_questions(struct node *node);
+void fake_node_serve_questions(struct node *node);
 
 /* Starts a whole single-node cluster with real storage, and runs it until it is ready. */
 struct node *fake_node_start(const char *directory, uint64_t election_ms);
