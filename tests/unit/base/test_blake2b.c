@@ -28,9 +28,16 @@ static void inputs_around_the_block_size_have_their_known_hashes(void **state)
     }
 }
 
+static void numbers_are_the_first_bytes_of_the_hash(void **state)
+{
+    (void)state;
+    assert_int_equal(blake2b_number((struct slice){0}), 0xb243e526c051570e);
+    assert_int_equal(blake2b_number(SLICE("cert:alice")), 0xb395062f2213fe74);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(inputs_around_the_block_size_have_their_known_hashes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(inputs_around_the_block_size_have_their_known_hashes),
+                                       cmocka_unit_test(numbers_are_the_first_bytes_of_the_hash)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

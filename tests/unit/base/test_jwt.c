@@ -29,6 +29,25 @@ static void a_malformed_jwt_is_rejected_with_the_cause(void **state)
         assert_error(cases[i][0], jwt_parse(slice_text(cases[i][0]), ARENA, &jwt), cases[i][1]);
 }
 
+/* Every replica parses the key sets, so all versions and architectures must accept the same strings. */
+static void base64url_has_exactly_its_alphabet(void **state)
+{
+    static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    struct slice bytes;
+    for (int byte = 0; byte < 256; byte++) {
+        const char *found = memchr(alphabet, byte, sizeof alphabet - 1);
+        for (size_t size = 1; size <= 4; size++) {
+            uint8_t text[4] = {'A', 'A', 'A', 'A'};
+            text[size - 1] = (uint8_t)byte;
+            int unused_bits = (int)(size * 6 % 8), digit = found ? (int)(found - alphabet) : 0;
+            bool valid = found && size > 1 && digit % (1 << unused_bits) == 0;
+            assert_int_equal(jwt_decode_base64(slice_of(text, size), ARENA, &bytes), valid);
+            if (valid) assert_true(bytes.size == size - 1 && bytes.data[size - 2] == digit >> unused_bits);
+        }
+    }
+    assert_true(jwt_decode_base64((struct slice){0}, ARENA, &bytes) && !bytes.size);
+}
+
 static void headers_and_claims_are_checked_strictly(void **state)
 {
     static const char *const cases[][3] = {
@@ -200,6 +219,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         COORD_TEST(a_malformed_jwt_is_rejected_with_the_cause),
+        COORD_TEST(base64url_has_exactly_its_alphabet),
         COORD_TEST(headers_and_claims_are_checked_strictly),
         COORD_TEST(subjects_and_audiences_have_limits),
         COORD_TEST(a_key_set_must_hold_public_keys),

@@ -72,13 +72,26 @@ static void test_forms(void **state)
     }
 }
 
+/* Only ASCII is decoded. Random bytes that begin like UTF-16 are often valid UTF-16. */
 static void test_bytes_are_a_secret_too(void **state)
 {
     (void)state;
-    static const char bytes[] = "\xff\xfe\x01\xd8 any \0 bytes \r\n of a machine\x80";
-    assert_true(reads(bytes, sizeof bytes - 1));
-    assert_int_equal(secret.size, sizeof bytes - 1);
-    assert_memory_equal(secret.bytes, bytes, sizeof bytes - 1);
+    const struct slice files[] = {
+        SLICE("\xff\xfe\x01\xd8 any \0 bytes \r\n of a machine\x80"),
+        SLICE("\xff\xfevalid UTF-16, but no ASCII"),
+        SLICE("\xfe\xff\0t\0h\0i\0s\0 \0i\0s\0 \0\xe9"),
+        SLICE("\xfe\xff\0o\0n\0l\0y\0 \0h\0\x61\0l\0\x66!"),
+        SLICE("\xff\xfe\0\0the mark of UTF-32"),
+        SLICE("\x1f\x8bthe beginning of gzip"),
+        SLICE("n\0o\0 \0m\0\x61\0r\0k\0 \0!"),
+    };
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        assert_true(reads((const char *)files[i].data, files[i].size));
+        assert_true(slice_equal(slice_of(secret.bytes, secret.size), files[i]));
+    }
+    static const char padded[] = "\xff\xfe\0\0" W; /* This is not UTF-32. */
+    assert_true(reads(padded, sizeof padded - 1));
+    assert_string_equal((const char *)secret.bytes, "the quick brown fox");
 }
 
 static void refuses(size_t size, char byte, struct slice end)
