@@ -21,9 +21,5 @@ def test_the_go_tests_pass(tmp_path):
     assert done.returncode == 0 and "--- SKIP" not in done.stdout, done.stdout + done.stderr
 
 
-def test_the_decoder_matches_encoding_json() -> None:
-    assert "--- PASS" in go("test", "-v", "-vet=off", "./internal/decode", cwd=LIBRARY)
-
-
 def test_the_tracing_module():
     assert "--- PASS" in go("test", "-v", "-vet=off", "-count=1", cwd=LIBRARY / "coorddotel", COORD_BINARY=binary())

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-
-	"coordd/internal/decode"
 )
 
 const batchItemBytes = 16 << 10 // A larger call gains nothing from a batch.
@@ -96,7 +94,7 @@ func batchParts(whole outcome) []outcome {
 			Body       json.RawMessage `json:"body"`
 		} `json:"responses"`
 	}
-	if decode.Unmarshal(whole.body, &parts) != nil {
+	if json.Unmarshal(whole.body, &parts) != nil {
 		return nil
 	}
 	results := make([]outcome, len(parts.Responses))

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"coordd/api"
-	"coordd/internal/decode"
 )
 
 // A delivery is what one request has claimed.
@@ -44,7 +43,7 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	var grants []*Grant
 	for i, data := range result.Tasks {
 		task := &d.tasks[i]
-		if err := decode.Unmarshal(data, task); err != nil {
+		if err := json.Unmarshal(data, task); err != nil {
 			return d, fmt.Errorf("coordd: a claimed task cannot be decoded: %w", err)
 		}
 		t := terms{Token: task.Token, Lease: task.Lease, ExpiresInMs: *either(task.ExpiresInMs, new(int64))}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"coordd/api"
-	"coordd/internal/decode"
 )
 
 const (
@@ -209,7 +208,7 @@ func (s *discoveryStream) read(ctx context.Context, lines *bufio.Reader, origin 
 		if err == nil && len(bytes.TrimSpace(line)) == 0 {
 			continue
 		}
-		if err != nil || decode.Unmarshal(line, &event) != nil || event.Type == "end" {
+		if err != nil || json.Unmarshal(line, &event) != nil || event.Type == "end" {
 			return served
 		}
 		if event.Type != "bookmark" {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strconv"
 	"time"
-
-	"coordd/internal/decode"
 )
 
 const (
@@ -80,7 +78,7 @@ func (g callGroup) distribute(part outcome) bool {
 		Code, Warning string
 		Tasks         []json.RawMessage
 	}
-	_ = decode.Unmarshal(part.body, &body)
+	_ = json.Unmarshal(part.body, &body)
 	nodeFailed := part.status == 500 || part.status == 503 || part.status == 504 || part.status == 429 && body.Code != "queue_full"
 	rejected := part.status >= 300 && !nodeFailed
 	for i, call := range g.calls {

@@ -72,7 +72,8 @@ func (c *Client) Entries(ctx context.Context, prefix string, options ...Option) 
 
 // Put sets a key and returns its new revision.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...Option) (revision int64, err error) {
-	result, err := Call(ctx, c, api.KvPutArgs{Key: key, Value: value}, options...)
+	var result struct{ Revision int64 } // Each further field would cost time to decode.
+	err = c.Call(ctx, "kv.put", argumentsOf(api.KvPutArgs{Key: key, Value: value}), &result, options...)
 	return result.Revision, err
 }
 

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"coordd/internal/decode"
 )
 
 const keyRetention = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
@@ -37,7 +35,7 @@ type reply struct {
 }
 
 func (r reply) decode(result any) error {
-	if err := decode.Unmarshal(r.body, result); err != nil {
+	if err := json.Unmarshal(r.body, result); err != nil {
 		return fmt.Errorf("coordd: the request was executed, but its response cannot be decoded: %w", err)
 	}
 	return nil
@@ -85,7 +83,7 @@ func interpret(r *request, o outcome) (*setback, error) {
 		return nil, errTooOld
 	}
 	if fromNode && (o.status < 300 || o.status == 304) {
-		if r.returnsText || len(o.body) == 0 || o.validated || decode.Valid(o.body) {
+		if r.returnsText || len(o.body) == 0 || o.validated || json.Valid(o.body) {
 			r.pin.learn(o.header)
 			return nil, nil
 		}

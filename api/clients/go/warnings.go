@@ -2,13 +2,12 @@ package coordd
 
 import (
 	"bytes"
+	"encoding/json"
 	"maps"
 	"strings"
 	"sync"
 	"time"
 	"unicode"
-
-	"coordd/internal/decode"
 )
 
 const (
@@ -57,7 +56,7 @@ func (c *Client) logWarnings(r *request, o outcome) {
 			Warning   string
 			Responses []struct{ Body struct{ Warning string } }
 		}
-		_ = decode.Unmarshal(o.body, &body) // Fields that are missing or have another type stay empty.
+		_ = json.Unmarshal(o.body, &body) // Fields that are missing or have another type stay empty.
 		text = either(body.Warning, text)
 		for _, item := range body.Responses {
 			c.logWarning(r, item.Body.Warning)
