@@ -98,6 +98,7 @@ static void result_schema(struct json *json, const struct route *route)
     json_open_field(json, "properties", '{');
     distinct_properties(json, operation->result, many->result);
     distinct_properties(json, many->result, operation->result);
+    schema_warning_property(json);
     json_close(json, '}');
 }
 

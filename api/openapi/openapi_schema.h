@@ -35,6 +35,7 @@ void schema_operations(struct json *json, const struct primitive *const *all);
 void schema_output_reference(struct json *json, const struct record *record);
 /* Writes only "required" and "properties". */
 void schema_output_properties(struct json *json, const struct record *record);
+void schema_warning_property(struct json *json);
 /* `answer` means that the record is a whole response body, which may also contain a warning. */
 void schema_output_object(struct json *json, const struct record *record, bool answer);
 

@@ -70,6 +70,17 @@ def test_every_request_body_has_a_name(client):
     assert names and len(set(names) - set(document["components"]["schemas"])) == len(names)
 
 
+@pytest.mark.parametrize("schema, good, bad", [
+    ({"minimum": 1}, 1, 0), ({"pattern": "^L"}, "L1", "1"), ({"maxItems": 1}, [1], [1, 2]), ({"type": "integer"}, 1, 1.0),
+    ({"oneOf": [{"minimum": 1}, {"maximum": 1}]}, 2, 1), ({"properties": {"a": {}}}, {"a": 1}, {"b": 1}),
+    ({"format": "date-time"}, "2031-05-06T07:08:09.000Z", "2031-05-06T07:08:09Z")])
+def test_the_checker_rejects_violations(schema: dict, good: object, bad: object) -> None:
+    document, reference = {"components": {"sample": schema}}, {"items": {"$ref": "#/components/sample"}}
+    check(document, reference, [good], "sample")
+    with pytest.raises(AssertionError, match=r"sample, at \$\[1\]"):
+        check(document, reference, [good, bad], "sample")
+
+
 def test_long_keys_and_values_fit_the_schema_of_the_response(client, api, name):
     key = name.ljust(300, "k")
     assert client.request("PUT", f"/v1/kv/{key}", b"v" * 1000)[0] == 201

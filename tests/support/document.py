@@ -1,6 +1,7 @@
 """Creates valid requests from the OpenAPI specification, and checks responses against it."""
 
 import base64
+import functools
 import random
 import re
 from urllib.parse import quote, urlencode
@@ -8,6 +9,9 @@ from urllib.parse import quote, urlencode
 import pytest
 
 from tests.support.node import read_response
+
+TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z")
+VALIDATORS = {}  # Each indexes its document once, and keeps it alive.
 
 
 @pytest.fixture(scope="module")
@@ -44,47 +48,33 @@ def declare_defaults(node):
     return copy
 
 
-def check(document, schema, value, where):
-    """The parts of JSON Schema that the document uses."""
-    schema = resolve(document, schema)
-    if "oneOf" in schema:
-        errors = []
-        for choice in schema["oneOf"]:
-            try:
-                check(document, choice, value, where)
-                return
-            except AssertionError as error:
-                errors.append(error)
-        raise errors[0]
-    for part in schema.get("allOf", []):
-        check(document, part, value, where)
-    kinds = schema.get("type", [])
-    kinds = [kinds] if isinstance(kinds, str) else kinds
-    if "number" in kinds and type(value) in (int, float):
-        return
-    names = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer", float: "number",
-             type(None): "null"}
-    assert not kinds or names[type(value)] in kinds, f"{where}: {value!r} is not {kinds}"
-    if "enum" in schema:
-        assert value in schema["enum"], where
-    if "const" in schema:
-        assert value == schema["const"], where
-    if "maxLength" in schema and isinstance(value, str):
-        assert len(value) <= schema["maxLength"], where
-    if schema.get("format") == "date-time" and value is not None:
-        assert re.match(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$", value), where
-    if isinstance(value, dict):
-        for key in schema.get("required", []):
-            assert key in value, f"{where}.{key} is missing"
-        properties = schema.get("properties")
-        for key, member in value.items():
-            if properties is not None and key in properties:
-                check(document, properties[key], member, f"{where}.{key}")
-            elif properties is not None and "problem" not in where:
-                raise AssertionError(f"{where}.{key} is not documented")
-    if isinstance(value, list) and "items" in schema:
-        for i, item in enumerate(value):
-            check(document, schema["items"], item, f"{where}[{i}]")
+@functools.cache
+def validator_class(allows_other_fields: bool) -> type:
+    """Adds three rules to JSON Schema: every field is documented, integers have no fraction, and times have one form."""
+    import jsonschema  # Most tests import this file, but never check a schema.
+    standard = jsonschema.Draft202012Validator
+
+    def properties(validator, documented, value, schema):
+        yield from standard.VALIDATORS["properties"](validator, documented, value, schema)
+        if isinstance(value, dict) and not allows_other_fields:
+            yield from (jsonschema.ValidationError(f"{key} is not documented") for key in value if key not in documented)
+
+    def format_(_validator, name, value, _schema):
+        if name == "date-time" and isinstance(value, str) and not TIME.fullmatch(value):
+            yield jsonschema.ValidationError(f"{value!r} is not a time in UTC with milliseconds")
+
+    types = standard.TYPE_CHECKER.redefine("integer", lambda _, value: type(value) is int)
+    return jsonschema.validators.extend(standard, {"properties": properties, "format": format_}, type_checker=types)
+
+
+def check(document: dict, schema: dict, value: object, where: str, allows_other_fields: bool = False) -> None:
+    """References in the schema are relative to the document."""
+    key = id(document), allows_other_fields
+    if key not in VALIDATORS:
+        VALIDATORS[key] = validator_class(allows_other_fields)(document)
+    for error in VALIDATORS[key].evolve(schema=schema).iter_errors(value):
+        causes = "".join(f"\n  {cause.json_path}: {cause.message}" for cause in error.context)
+        raise AssertionError(f"{where}, at {error.json_path}: {error.message}{causes}")
 
 
 class Maker:
@@ -220,7 +210,7 @@ class Api:
         elif status < 300 and kind == "application/json":
             check(self.document, documented["content"][kind]["schema"], answer, name)
         elif status >= 300:
-            check(self.document, documented["content"][kind]["schema"], answer, name + " problem")
+            check(self.document, documented["content"][kind]["schema"], answer, name, allows_other_fields=True)
             assert resolve(self.document, {"$ref": "#/components/schemas/problem"})["x-codes"][answer["code"]] == status
             groups = self.document["components"]["x-error-groups"]
             listed = operation["x-errors"] + [code for group in operation["x-error-groups"] for code in groups[group]["codes"]]
