@@ -1,16 +1,9 @@
-"""Packs the static programs as the wheels and the npm archive of coordd-server. SOURCE_DATE_EPOCH is the time of their files."""
+"""Packs the static programs as the wheels and the npm archive of coordd-server. SOURCE_DATE_EPOCH makes the wheels reproducible."""
 
 import argparse
-import base64
-import gzip
-import hashlib
-import io
 import json
-import os
-import stat
-import tarfile
-import time
-import zipfile
+import subprocess
+import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -19,16 +12,18 @@ NPM_MACHINES = {"amd64": "x64", "arm64": "arm64"}
 DOCUMENTS = "LICENSE", "THIRD-PARTY-NOTICES.txt", "coordd.cdx.json"
 
 
-def mode_of(name: str) -> int:
-    return 0o755 if Path(name).stem == "coordd" else 0o644
+def pack(files: dict[str, bytes], *command: str | Path) -> None:
+    """Runs the command in a temporary directory that holds the files."""
+    with tempfile.TemporaryDirectory() as directory:
+        for name, content in files.items():
+            path = Path(directory, name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
+            path.chmod(0o755 if path.stem == "coordd" else 0o644)
+        subprocess.run(command, cwd=directory, stdout=subprocess.DEVNULL, check=True)
 
 
-def record_line(name: str, content: bytes) -> str:
-    digest = base64.urlsafe_b64encode(hashlib.sha256(content).digest()).rstrip(b"=").decode()
-    return f"{name},sha256={digest},{len(content)}\n"
-
-
-def write_wheel(output: Path, version: str, architecture: str, folder: Path, epoch: int) -> None:
+def write_wheel(output: Path, version: str, architecture: str, folder: Path) -> None:
     # The program needs no C library, so one wheel serves systems with glibc and with musl.
     platforms = [f"{system}_{WHEEL_MACHINES[architecture]}" for system in ("manylinux_2_17", "musllinux_1_1")]
     stem = f"coordd_server-{version}"
@@ -44,41 +39,28 @@ def write_wheel(output: Path, version: str, architecture: str, folder: Path, epo
         f"{stem}.dist-info/METADATA": metadata.encode() + (HERE / "python/README.md").read_bytes(),
         f"{stem}.dist-info/WHEEL": f"Wheel-Version: 1.0\nGenerator: coordd\nRoot-Is-Purelib: false\n{tags}".encode(),
     }
-    record = f"{stem}.dist-info/RECORD"
-    files[record] = ("".join(record_line(*file) for file in files.items()) + f"{record},,\n").encode()
-    with zipfile.ZipFile(output / f"{stem}-py3-none-{'.'.join(platforms)}.whl", "w") as wheel:
-        for name, content in files.items():
-            entry = zipfile.ZipInfo(name, time.gmtime(epoch)[:6])
-            entry.external_attr = (stat.S_IFREG | mode_of(name)) << 16
-            wheel.writestr(entry, content, zipfile.ZIP_DEFLATED)
+    pack(files, "/usr/bin/python3", "-m", "wheel", "pack", "--dest-dir", output, ".")
 
 
-def write_npm_archive(output: Path, version: str, folders: dict[str, Path], epoch: int) -> None:
+def write_npm_archive(output: Path, version: str, folders: dict[str, Path]) -> None:
     files = {name: (HERE / "npm" / name).read_bytes() for name in ("README.md", "coordd.sh", "index.d.ts", "index.js")}
     manifest = json.loads((HERE / "npm/package.json").read_bytes()) | {"version": version}
     files["package.json"] = json.dumps(manifest, indent=2).encode() + b"\n"
     for architecture, folder in folders.items():
         files |= {f"linux-{NPM_MACHINES[architecture]}/{name}": (folder / name).read_bytes() for name in ("coordd", *DOCUMENTS)}
-    packed = io.BytesIO()
-    with tarfile.open(fileobj=packed, mode="w") as archive:
-        for name, content in files.items():
-            entry = tarfile.TarInfo(f"package/{name}")
-            entry.size, entry.mode, entry.mtime = len(content), mode_of(name), epoch
-            archive.addfile(entry, io.BytesIO(content))
-    (output / f"coordd-server-{version}.tgz").write_bytes(gzip.compress(packed.getvalue(), 6, mtime=0))
+    pack(files, "npm", "pack", "--loglevel=error", "--no-update-notifier", "--pack-destination", output)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("output", type=Path)
+    parser.add_argument("output", type=lambda name: Path(name).resolve())
     parser.add_argument("version")
     parser.add_argument("folders", nargs="+", type=Path, help="the unpacked archives coordd-VERSION-linux-ARCH-static")
     options = parser.parse_args()
-    epoch = int(os.environ.get("SOURCE_DATE_EPOCH", time.time()))
     folders = {folder.name.split("-")[-2]: folder for folder in options.folders}
     for architecture, folder in folders.items():
-        write_wheel(options.output, options.version, architecture, folder, epoch)
-    write_npm_archive(options.output, options.version, folders, epoch)
+        write_wheel(options.output, options.version, architecture, folder)
+    write_npm_archive(options.output, options.version, folders)
 
 
 if __name__ == "__main__":
