@@ -398,34 +398,12 @@ static bool is_form(struct slice body)
     return letter >= 'a' && letter <= 'z' && memchr(body.data, '=', body.size);
 }
 
-/* NULL, or what it is instead of JSON. */
-static const char *other_form(struct slice body)
-{
-    static const struct {
-        struct slice begin;
-        const char *what;
-    } forms[] = {
-        {{(const uint8_t *)"\xff\xfe", 2}, "is UTF-16 (encode it as UTF-8)"},
-        {{(const uint8_t *)"\xfe\xff", 2}, "is UTF-16 (encode it as UTF-8)"},
-        {{(const uint8_t *)"{\0", 2}, "is UTF-16 (encode it as UTF-8)"},
-        {{(const uint8_t *)"\0{", 2}, "is UTF-16 (encode it as UTF-8)"},
-        {{(const uint8_t *)"\x1f\x8b", 2}, "is compressed (send it uncompressed)"},
-        {{(const uint8_t *)"--", 2}, "is multipart/form-data (send JSON, or put the parameters in the URL)"},
-        {{(const uint8_t *)"%7", 2}, "is percent-encoded (send the JSON without encoding it)"},
-        {{(const uint8_t *)"<", 1}, "is XML or HTML (send JSON, or put the parameters in the URL)"},
-    };
-    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
-        if (slice_starts_with(body, forms[i].begin)) return forms[i].what;
-    return NULL;
-}
-
 bool body_check(struct slice body, struct argument *argument)
 {
     struct arena *arena = argument->setting.arena;
     struct slice text = without_mark(body);
-    const char *form = other_form(text);
-    struct json_fault fault = {0, form};
-    if (!form && json_check(text, arena, &fault)) return true;
+    struct json_fault fault;
+    if (json_check(text, arena, &fault)) return true;
     size_t at = fault.at + (size_t)(text.data - body.data);
     return refuse_json(argument, at, arena_printf(arena, "the body %s, at byte %zu", fault.what, at));
 }

@@ -1,6 +1,6 @@
 /* Parses request bodies into arguments. A body is a form, or one JSON object whose keys are known and
  * unique. As in a query string, any unambiguous spelling is accepted, such as 30000.0, "5", or True in a
- * form. If a body is not valid JSON, the error says what it appears to be. */
+ * form. If a body is not valid JSON, the error gives the position and what JSON needs there. */
 #ifndef COORDD_API_CALL_BODY_H
 #define COORDD_API_CALL_BODY_H
 

@@ -23,41 +23,12 @@ static bool fail(struct reader *reader, const char *what)
     return false;
 }
 
-/* --- error messages --- */
-
-/* Explains a syntax error by recognizing common mistakes at the current position. */
-static const char *diagnose(const struct reader *reader)
+/* Fails where a field name or a value must begin. */
+static bool fail_expecting(struct reader *reader, const char *expectation)
 {
-    static const struct {
-        const char *begin, *what;
-    } causes[] = {
-        {"'", "has single quotes, but JSON requires double quotes"},
-        {"```", "has the backticks of a Markdown code block around it"},
-        {"\xe2\x80", "has typographic quotes, but JSON requires straight double quotes"},
-        {"\xc2\xa0", "has a no-break space outside a string"},
-        {"True", "has True, but JSON requires true in lower case"},
-        {"False", "has False, but JSON requires false in lower case"},
-        {"None", "has None, but JSON requires null"},
-        {"undefined", "has undefined, but JSON requires null"},
-        {"NaN", "has NaN, which JSON does not allow"},
-        {"Infinity", "has Infinity, which JSON does not allow"},
-        {"-Infinity", "has -Infinity, which JSON does not allow"},
-        {"//", "has a comment, which JSON does not allow"},
-        {"/*", "has a comment, which JSON does not allow"},
-        {"#", "has a comment, which JSON does not allow"},
-        {"}", "has a trailing comma or a missing value before }"},
-        {"]", "has a trailing comma or a missing value before ]"},
-        {"+", "has a number that begins with +"},
-        {".", "has a number that begins with a decimal point"},
-        {"\\", "has a backslash outside a string (check your shell quoting)"},
-    };
     struct slice rest = slice_of(reader->at, (size_t)(reader->end - reader->at));
-    if (!rest.size) return "ends before the JSON is complete";
-    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++)
-        if (slice_starts_with(rest, slice_text(causes[i].begin))) return causes[i].what;
-    uint8_t letter = rest.data[0] | 0x20;
-    return letter >= 'a' && letter <= 'z' ? "has text without double quotes (check your shell quoting)"
-                                          : "is not valid JSON";
+    if (!rest.size) return fail(reader, "ends before the JSON is complete");
+    return fail(reader, utf8_size(rest) ? expectation : "is not UTF-8");
 }
 
 /* --- validation --- */
@@ -207,7 +178,8 @@ static bool check_value(struct reader *reader);
 static bool check_member(struct reader *reader)
 {
     struct name name = {.at = reader->at};
-    if (reader->at == reader->end || *reader->at != '"') return fail(reader, diagnose(reader));
+    if (reader->at == reader->end || *reader->at != '"')
+        return fail_expecting(reader, "needs a field name in double quotes");
     if (!check_string(reader)) return false;
     name.text = json_unquote(slice_of(name.at, (size_t)(reader->at - name.at)), reader->arena);
     buffer_add(&reader->names, &name, sizeof name);
@@ -249,7 +221,9 @@ static bool check_literal(struct reader *reader)
         reader->at += strlen(words[i]);
         return true;
     }
-    return fail(reader, diagnose(reader));
+    return fail_expecting(
+        reader,
+        "needs a JSON value (an object, an array, a string in double quotes, a number, true, false or null)");
 }
 
 static bool check_value(struct reader *reader)
@@ -260,9 +234,7 @@ static bool check_value(struct reader *reader)
     if (byte == '{') return check_container(reader, '}');
     if (byte == '[') return check_container(reader, ']');
     if (byte == '"') return check_string(reader);
-    bool digit = byte >= '0' && byte <= '9';
-    bool minus = byte == '-' && reader->at + 1 < reader->end && reader->at[1] != 'I';
-    return digit || minus ? check_number(reader) : check_literal(reader);
+    return byte == '-' || (byte >= '0' && byte <= '9') ? check_number(reader) : check_literal(reader);
 }
 
 bool json_check(struct slice text, struct arena *arena, struct json_fault *fault)
