@@ -19,7 +19,7 @@ endforeach()
 
 option(COORDD_TESTS "build the tests" ON)
 option(COORDD_WERROR "treat warnings as errors, as CI does" OFF)
-option(COORDD_STATIC "link h2o, LMDB, zstd, zlib, jansson, libyaml and nghttp2 into the program, as a release does" OFF)
+option(COORDD_STATIC "link h2o, LMDB, zstd, zlib, jansson, libyaml, nghttp2, libsodium and libunistring into the program" OFF)
 set(COORDD_SANITIZE "" CACHE STRING "sanitizers for everything, e.g. address,undefined or thread")
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Wvla -Wmissing-prototypes
@@ -56,8 +56,13 @@ pkg_check_modules(Z REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2>=1.52)
+pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
+find_library(UNISTRING_LIBRARY unistring REQUIRED) # It has no file for pkg-config.
 if(COORDD_STATIC)
-  set(system_archives ZSTD Z JANSSON YAML NGHTTP2)
+  # Unlike libxcrypt, libunistring is linked in despite its LGPL, because its soname differs between the supported systems.
+  find_library(UNISTRING_ARCHIVE libunistring.a REQUIRED)
+  set(UNISTRING_LIBRARY ${UNISTRING_ARCHIVE})
+  set(system_archives ZSTD Z JANSSON YAML NGHTTP2 SODIUM)
   if(NOT LMDB_BUNDLED)
     list(APPEND system_archives LMDB)
   endif()
@@ -84,7 +89,8 @@ function(layer name)
   endif()
 endfunction()
 
-layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/*/*.c lib/coord/primitive/*/*.c lib/coord/primitive/*/*/*.c)
+layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/*/*.c lib/coord/primitive/*/*.c lib/coord/primitive/*/*/*.c
+  USES PkgConfig::SODIUM ${UNISTRING_LIBRARY})
 target_include_directories(lib PUBLIC lib)
 layer(storage GLOBS storage/*.c storage/*/*.c USES lib PkgConfig::ZSTD ${CMAKE_DL_LIBS})
 layer(api GLOBS api/*/*.c USES lib h2o PkgConfig::JANSSON PkgConfig::NGHTTP2 PkgConfig::XCRYPT PkgConfig::Z OpenSSL::SSL Threads::Threads)

@@ -26,9 +26,11 @@ matches() { # a checksum and a file
 
 download() { # a checksum and a file name
     local pool package=${2%%_*} partial=$directory/$2.$$ errors=
+    local folder=${package:0:1}
+    [[ $package != lib* ]] || folder=${package:0:4}
     for pool in $(pools); do
         if errors+=$($apt_helper -qq -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3 download-file \
-            "$pool/${package:0:1}/$package/${2//+/%2b}" "$partial" "SHA256:$1" 2>&1 </dev/null)$'\n' && matches "$1" "$partial"; then
+            "$pool/$folder/$package/${2//+/%2b}" "$partial" "SHA256:$1" 2>&1 </dev/null)$'\n' && matches "$1" "$partial"; then
             mv -- "$partial" "$directory/$2"
             return
         fi

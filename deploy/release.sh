@@ -183,7 +183,7 @@ archive_static_files() {
     # shellcheck disable=SC2016 # dpkg-query expands the fields
     dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\n' 'gcc-12*' 'cpp-12*' 'binutils*' 'libgcc-12-dev*' 'libc6-dev*' \
         'linux-libc-dev*' 'libcurl4-*-dev' libcrypt-dev libjansson-dev libnghttp2-dev libsasl2-dev libssl-dev \
-        libyaml-dev libzstd-dev zlib1g zlib1g-dev cmake cmark-gfm python3 python3-pygments |
+        libsodium-dev libunistring-dev libyaml-dev libzstd-dev zlib1g zlib1g-dev cmake cmark-gfm python3 python3-pygments |
         sed -n 's/^installed //p' >"$scratch/$name/build-packages.txt"
     pack "$name" >"$files/$name.tar"
 }
@@ -226,7 +226,7 @@ for architecture in "${architectures[@]}"; do
     build "$architecture"
     version=$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$work/$architecture/CMakeCache.txt")
     notices=$work/$architecture/THIRD-PARTY-NOTICES.txt
-    for library in LMDB zstd zlib jansson libyaml nghttp2; do
+    for library in LMDB zstd zlib jansson libyaml nghttp2 libsodium libunistring; do
         grep -qx "$library" "$notices" || fail "the licence of $library is missing: /usr/share/doc must hold its copyright file"
     done
     package "$architecture"

@@ -54,4 +54,9 @@ foreach(library libcrypt libh2o-evloop libjansson liblmdb libnghttp2 libyaml-0 l
     list(APPEND depends "${package_of_${library}}")
   endif()
 endforeach()
+foreach(library libsodium libunistring) # Their sonames, which end their package names, differ between systems.
+  if(elf MATCHES "Shared library: .${library}\\.so\\.([0-9]+)")
+    list(APPEND depends ${library}${CMAKE_MATCH_1})
+  endif()
+endforeach()
 list(JOIN depends ", " CPACK_DEBIAN_PACKAGE_DEPENDS)

@@ -9,7 +9,7 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 mkdir root
 bash "$here/download-packages.sh" arm64 libcrypt-dev libcrypt1 libcurl4-openssl-dev libjansson-dev libnghttp2-dev \
-    libyaml-dev libsasl2-dev libssl-dev libssl3 libzstd-dev zlib1g-dev
+    libyaml-dev libsasl2-dev libsodium-dev libssl-dev libssl3 libunistring-dev libzstd-dev zlib1g-dev
 for package in *.deb; do
     dpkg-deb -x "$package" root
     # shellcheck disable=SC2016 # dpkg-deb expands the fields

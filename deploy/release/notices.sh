@@ -36,16 +36,30 @@ h2o_notices() {
     done
 }
 
+libunistring_notices() {
+    heading libunistring
+    cat <<'END'
+This program is linked statically with libunistring, which is covered by the GNU Lesser General Public License, version 3
+or later. You may modify it, link coordd with your version, and reverse engineer the program to debug those changes.
+Its source is Debian's source package libunistring, which each release of coordd includes in coordd-VERSION-static-inputs.tar.
+coordd's own source is available under the Apache License 2.0, and its file deploy/static/README.md explains how to relink.
+
+END
+    cat "$1" /usr/share/common-licenses/{LGPL-3,GPL-3}
+}
+
 for file; do
     case $file in
     */h2o/source) h2o_notices "$file"; continue ;;
     */liblmdb) heading LMDB; cat "$file"/{COPYRIGHT,LICENSE}; continue ;;
+    */libunistring-dev/*) libunistring_notices "$file"; continue ;;
     */liblmdb-dev/*) heading LMDB ;;
     */libzstd-dev/*) heading zstd ;;
     */zlib1g-dev/*) heading zlib ;;
     */libjansson-dev/*) heading jansson ;;
     */libyaml-dev/*) heading libyaml ;;
     */libnghttp2-dev/*) heading nghttp2 ;;
+    */libsodium-dev/*) heading libsodium ;;
     */libc6-dev/*) heading glibc ;;
     */libcrypt-dev/*) heading libxcrypt ;;
     */libssl-dev/*) heading OpenSSL ;;

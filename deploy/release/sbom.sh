@@ -38,7 +38,7 @@ lmdb=$(pinned_version lmdb lmdb)
 if [ "$linkage" = static ]; then
     libraries=$(grep -v '^#' "$here/../static/libraries.txt")
 else
-    libraries=$(grep -E '^(zstd|zlib|jansson|libyaml|nghttp2) ' "$here/../static/libraries.txt")
+    libraries=$(grep -E '^(zstd|zlib|jansson|libyaml|nghttp2|libsodium|libunistring) ' "$here/../static/libraries.txt")
 fi
 checksum=$(sha256sum <"$binary")
 

@@ -15,7 +15,12 @@ fi
 
 work=$(mktemp -d "$files.XXXXXX")
 trap 'rm -rf "$work"' EXIT
-mapfile -t packages < <(awk '!/^#/ { print $2; if ($4 ~ /^LGPL/) print $3 "-source" }' "$here/libraries.txt")
+packages=()
+while read -r _ package source licence; do
+    packages+=("$package")
+    # Debian has no -source package for some libraries, so SHA256SUMS pins their source.
+    if [[ $licence = LGPL* ]] && ! grep -q " ${source}_" "$here/SHA256SUMS"; then packages+=("$source-source"); fi
+done < <(grep -v '^#' "$here/libraries.txt")
 mkdir "$work/packages"
 (cd "$work/packages" && bash "$here/../release/download-packages.sh" "$architecture" "${packages[@]}")
 mv "$work"/packages/*-source_*.deb "$files/source"

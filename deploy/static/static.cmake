@@ -22,7 +22,7 @@ set(own_archives daemon api storage lib h2o lmdb curl)
 add_dependencies(coordd-static ${own_archives})
 list(TRANSFORM own_archives REPLACE ".+" "$<TARGET_FILE:\\0>")
 target_link_libraries(coordd-static PRIVATE -Wl,--start-group ${own_archives} -Wl,--end-group
-  -lzstd -lz -ljansson -lyaml -lnghttp2 -lcrypt -lssl -lcrypto -lm)
+  -lzstd -lz -ljansson -lyaml -lnghttp2 -lsodium -lunistring -lcrypt -lssl -lcrypto -lm)
 
 # The linker redirects the calls of each of these functions to __wrap_NAME in this directory.
 set(wrapped curl_load curl_use_system_cas X509_get_default_cert_file X509_get_default_cert_dir dlopen __libc_dlopen_mode

@@ -22,13 +22,15 @@ while read -r _ package source licence; do
         # shellcheck disable=SC2016 # dpkg-deb expands the field
         version=$(dpkg-deb -W --showformat '${source:Version}' "${found[0]}")
         source_file=$files/source/$source-source_${version/:/%3a}_all.deb
+        if grep -q " ${source}_" "$here/SHA256SUMS"; then source_file=$files/source/${source}_$version.debian.tar.xz; fi
         [ -f "$source_file" ] || fail "$source_file is missing; the LGPL requires that a release has this source"
     fi
     dpkg-deb -x "${found[0]}" "$work/root"
     echo "$package $(dpkg-deb -f "${found[0]}" Version)" >>"$work/root/packages"
 done < <(grep -v '^#' "$here/libraries.txt")
 
-(cd "$files/source" && sha256sum --quiet -c "$here/SHA256SUMS") || fail "$files/source does not hold the expected source of curl"
+(cd "$files/source" && sha256sum --quiet -c "$here/SHA256SUMS") ||
+    fail "$files/source does not hold the expected source of curl and libunistring"
 { read -r _ upstream && read -r _ debian; } <"$here/SHA256SUMS"
 tar -C "$work/root/curl" --no-same-owner --strip-components=1 -xf "$files/source/$upstream"
 tar -C "$work/root/curl" --no-same-owner -xf "$files/source/$debian"

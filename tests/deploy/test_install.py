@@ -104,7 +104,8 @@ def test_the_package_is_readable_and_depends_on_what_the_program_loads(tmp_path)
     assert all(re.match(r"(drwxr-xr-x|-rw[x-]r-[x-]r-[x-]) root/root ", line) for line in files), files
     depends = run("dpkg-deb", "-f", package, "Depends")
     needed = run("readelf", "--dynamic", f"{os.environ['TEST_BUILD']}/coordd")
-    for library in ("libc", "libcrypt", "libssl", "libh2o-evloop", "libjansson", "liblmdb", "libnghttp2", "libyaml-0", "libzstd"):
+    for library in ("libc", "libcrypt", "libssl", "libh2o-evloop", "libjansson", "liblmdb", "libnghttp2", "libyaml-0", "libzstd",
+                    "libsodium", "libunistring"):
         assert bool(re.search(rf"\b{library}-?\d", depends)) == (f"[{library}.so" in needed), (library, depends, needed)
 
 

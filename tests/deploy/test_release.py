@@ -127,7 +127,7 @@ def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
     sources = run("ninja", "-C", str(TREES / "builds" / architecture), "-t", "deps")
     compiled = set(re.findall(r"h2o/source/deps/([^/]+)/", sources))
     components = {component["name"]: component for component in sbom["components"]}
-    assert set(components) == {"h2o", "lmdb", "zstd", "zlib", "jansson", "libyaml", "nghttp2"} | compiled, \
+    assert set(components) == {"h2o", "lmdb", "zstd", "zlib", "jansson", "libyaml", "nghttp2", "libsodium", "libunistring"} | compiled, \
         "deploy/release/h2o-parts.txt is out of date"
     for kind in "", "-static":
         with tarfile.open(RELEASE / f"{stem(architecture)}{kind}.tar.gz") as archive:
@@ -141,6 +141,8 @@ def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
     parts = re.split(r"^={80}\n(\S+).*\n={80}$", notices, flags=re.M)
     licences = {name.lower(): text for name, text in zip(parts[1::2], parts[2::2])}
     assert set(licences) == set(components)
+    for part in "static-inputs.tar", "GNU LESSER GENERAL PUBLIC LICENSE\n", "GNU GENERAL PUBLIC LICENSE\n":
+        assert part in licences["libunistring"]
     for name, text in licences.items():
         assert "Copyright" in text and re.search("Permission is (hereby )?granted|Redistribution and use", text), (name, text)
 

@@ -25,7 +25,8 @@ INPUTS = f"coordd-{VERSION}-static-inputs"
 MACHINES = {"amd64": ("x86_64", "x64"), "arm64": ("aarch64", "arm64")}
 # The archives that a link may read, and the component to which each belongs.
 ARCHIVES = {"c": "glibc", "m": "glibc", "mvec": "glibc", "crypt": "libxcrypt", "ssl": "openssl", "crypto": "openssl",
-            "z": "zlib", "yaml": "libyaml", "gcc": "libgcc", "gcc_eh": "libgcc", "h2o-evloop": "h2o"}
+            "z": "zlib", "yaml": "libyaml", "gcc": "libgcc", "gcc_eh": "libgcc", "h2o-evloop": "h2o",
+            "sodium": "libsodium", "unistring": "libunistring"}
 OWN_ARCHIVES = {"daemon", "api", "storage", "lib"}
 
 each_architecture = pytest.mark.parametrize("architecture", ["amd64", pytest.param("arm64", marks=pytest.mark.campaign)])
@@ -104,7 +105,8 @@ def test_the_sbom_the_notices_and_the_inputs_cover_what_was_linked(architecture)
         assert b"\ngcc-12=" in inputs.extractfile(f"{INPUTS}/build-packages.txt").read()
     for name in "glibc", "libxcrypt":
         assert f"source/{name}-source_{components[name]['version']}_all.deb" in names
-    assert f"source/curl_{components['curl']['version']}.debian.tar.xz" in names
+    for name in "curl", "libunistring":
+        assert f"source/{name}_{components[name]['version']}.debian.tar.xz" in names
     assert f"{architecture}/libssl-dev_{components['openssl']['version']}_{architecture}.deb" in names
 
 
@@ -165,6 +167,7 @@ def test_the_copy_line_names_the_program_in_the_archive():
 
 @pytest.mark.parametrize("missing, message", [("amd64/libssl-dev_*", "exactly one version of libssl-dev"),
                                               ("source/glibc-source_*", "the LGPL requires"),
+                                              ("source/libunistring_*.debian.*", "the LGPL requires"),
                                               ("source/curl_*.xz", "expected source of curl")])
 def test_incomplete_inputs_are_rejected(tmp_path, missing, message):
     shutil.copytree(TREES / "builds/static-files", tmp_path / "files", copy_function=os.symlink)

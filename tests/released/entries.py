@@ -84,7 +84,8 @@ def released_replay(level: int, directory: Path) -> Path | None:
         return None
     if not program.exists():
         subprocess.run([os.environ.get("CC", "cc"), "-std=c11", "-O1", "-D_GNU_SOURCE", "-Ilib", "-I.", HERE / "replay.c",
-                        "tests/support/rows_memory.c", "build/liblib.a", "-o", program], cwd=release, check=True)
+                        "tests/support/rows_memory.c", "build/liblib.a", "-lsodium", "-lunistring", "-o", program],
+                       cwd=release, check=True)
     return program
 
 

@@ -44,6 +44,9 @@ def api_permissions(folder):
 # directory -> (own headers it may include, whether it may include a system header)
 PERMISSIONS = {
     "lib/base/crc32c_arm64.h": ((), lambda header, _: header in C_LIBRARY | {"sys/auxv.h"}),  # the processor's features
+    "lib/base/blake2b.c": (("base/",), lambda header, _: header in C_LIBRARY | {"sodium.h"}),
+    "lib/base/jwt.c": (("base/",), lambda header, _: header in C_LIBRARY | {"sodium.h"}),
+    "lib/base/encoding.c": (("base/",), lambda header, _: header in C_LIBRARY | {"unistr.h"}),
     "lib/base/resource.c": (("base/",), lambda header, _: header in C_LIBRARY | {"stdatomic.h"}),  # shared by all threads
     "lib/base/": (("base/",), lambda header, _: header in C_LIBRARY),
     "lib/raft/": (("base/", "raft/"), lambda header, _: header in C_LIBRARY),

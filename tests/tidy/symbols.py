@@ -12,6 +12,7 @@ LIB_MAY = re.compile(
     r"__(mem(cpy|move|set)|stpcpy|str(cpy|ncpy)|v?sn?printf)_chk|__isoc99_sscanf|__isoc23_strto(ul|ull|l|ll)|"
     r"__u(div|mod)ti3|__udivmodti4|"  # the compiler's 128-bit division
     r"__aarch64_(cas|swp|ldadd)8_\w+|"  # its atomic operations
+    r"crypto_generichash_blake2b|sodium_base642bin|u16_mbtoucr|u8_uctomb(_aux)?|"  # pure functions of libsodium and libunistring
     r"__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|__cpu_model|__cpu_indicator_init|getauxval|"
     r"stored_(get|unpack|hash|will_change|put|delete|seek|seek_back))$")
 LIB_MAY_IN = {"check.c.o": re.compile(r"(stderr|fputs|fputc|fflush|v?fprintf|__v?fprintf_chk|fwrite)$")}
