@@ -3,6 +3,8 @@
 
 #include "base/json_read.h"
 
+#include <sodium.h>
+
 #define SECONDS_MAX UINT64_C(253402300799) /* the end of the year 9999 */
 
 const char *const jwt_algorithm_names[] = {"RS256", "ES256", "EdDSA", "RS384", "RS512", "PS256",
@@ -15,32 +17,15 @@ enum jwt_algorithm jwt_algorithm_named(struct slice name)
     return slice_is(name, "Ed25519") ? JWT_EDDSA : (enum jwt_algorithm)0;
 }
 
-static int base64url_digit(uint8_t byte)
-{
-    if (byte >= 'A' && byte <= 'Z') return byte - 'A';
-    if (byte >= 'a' && byte <= 'z') return byte - 'a' + 26;
-    if (byte >= '0' && byte <= '9') return byte - '0' + 52;
-    if (byte == '-') return 62;
-    return byte == '_' ? 63 : -1;
-}
-
 bool jwt_decode_base64(struct slice text, struct arena *arena, struct slice *bytes)
 {
     uint8_t *out = arena_alloc(arena, text.size + 1);
-    uint32_t pending = 0, bits = 0;
-    size_t size = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        int digit = base64url_digit(text.data[i]);
-        if (digit < 0) return false;
-        pending = pending << 6 | (uint32_t)digit;
-        bits += 6;
-        if (bits < 8) continue;
-        bits -= 8;
-        out[size++] = (uint8_t)(pending >> bits);
-        pending &= (1U << bits) - 1;
-    }
-    *bytes = slice_of(out, size);
-    return bits < 6 && !pending;
+    *bytes = slice_of(out, 0);
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] >= 0x80)
+            return false; /* libsodium 1.0.18 reads these as "_" where char is signed. */
+    return sodium_base642bin(out, text.size + 1, (const char *)text.data, text.size, NULL, &bytes->size, NULL,
+                             sodium_base64_VARIANT_URLSAFE_NO_PADDING) == 0;
 }
 
 bool jwt_string_field(struct slice object, const char *name, struct arena *arena, struct slice *text)
