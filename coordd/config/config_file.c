@@ -110,7 +110,7 @@ static struct slice without_padding(struct slice text)
 {
     size_t size = text.size;
     while (size && !text.data[size - 1]) size--;
-    bool splits_unit = size % 2 && size < text.size && slice_starts_with(text, SLICE("\xff\xfe"));
+    bool splits_unit = size % 2 && size < text.size && encoding_of(text) == ENCODING_UTF16_LE;
     return slice_of(text.data, size + splits_unit);
 }
 

@@ -1,7 +1,7 @@
 #include "coordd/credentials/certificate_file.h"
 
 #include "base/check.h"
-#include "base/slice.h"
+#include "base/encoding.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,6 +28,37 @@ static int read_all(int fd, BUF_MEM *content)
     }
 }
 
+/* With `in_any_encoding`, it skips the zero bytes that UTF-16 and UTF-32 put between ASCII characters. */
+static size_t count_pem_blocks(const BUF_MEM *content, bool in_any_encoding)
+{
+    static const char begin[] = "-BEGIN ";
+    size_t count = 0, matched = 0;
+    for (size_t i = 0; i < content->length; i++) {
+        char byte = content->data[i];
+        if (!byte && in_any_encoding) continue;
+        matched = byte == begin[matched] ? matched + 1 : byte == begin[0];
+        count += matched == sizeof begin - 1;
+        matched %= sizeof begin - 1;
+    }
+    return count;
+}
+
+/* Converts the content to UTF-8. Returns false if a PEM block is unreadable, which OpenSSL would skip. */
+static bool decode(BUF_MEM **content)
+{
+    size_t blocks = count_pem_blocks(*content, true);
+    struct slice file = slice_of((*content)->data, (*content)->length);
+    enum encoding encoding = encoding_of(file);
+    if (encoding != ENCODING_UTF8) {
+        BUF_MEM *text = BUF_MEM_new();
+        CHECK(text && BUF_MEM_grow_clean(text, ENCODING_DECODED_MAX(file.size)));
+        text->length = encoding_decode_utf16(encoding, &file, (uint8_t *)text->data);
+        BUF_MEM_free(*content);
+        *content = text;
+    }
+    return count_pem_blocks(*content, false) == blocks;
+}
+
 /* OpenSSL wipes a BUF_MEM when it grows or is freed, so no copy of a private key stays in memory. */
 BUF_MEM *certificate_file_load(struct certificate_file file, char *error, size_t error_size)
 {
@@ -36,8 +67,13 @@ BUF_MEM *certificate_file_load(struct certificate_file file, char *error, size_t
     int fd = open(file.path, O_RDONLY | O_CLOEXEC);
     int failure = fd < 0 ? errno : read_all(fd, content);
     if (fd >= 0) close(fd);
-    if (!failure) return content;
-    snprintf(error, error_size, "cannot read %s %s: %s", file.option, file.path, strerror(failure));
+    if (!failure && decode(&content)) return content;
+    if (failure)
+        snprintf(error, error_size, "cannot read %s %s: %s", file.option, file.path, strerror(failure));
+    else
+        snprintf(error, error_size,
+                 "%s %s mixes encodings, or is UTF-32, or UTF-16 without a byte order mark; save it as UTF-8",
+                 file.option, file.path);
     BUF_MEM_free(content);
     return NULL;
 }
@@ -49,7 +85,7 @@ static bool contains(const BUF_MEM *content, struct slice text)
 
 static bool is_pem(const BUF_MEM *content)
 {
-    return contains(content, SLICE("-----BEGIN ")) || contains(content, SLICE("-\0B\0E\0G\0I\0N\0 "));
+    return contains(content, SLICE("-----BEGIN "));
 }
 
 /* Concatenating files that lack a final newline puts the end of one PEM block and the start of the next on
@@ -70,9 +106,8 @@ static BIO *copy_with_separate_blocks(const BUF_MEM *content)
     return copy;
 }
 
-/* PEM is ASCII. Dropping all other bytes and any indentation repairs UTF-16, a byte-order mark in the middle
- * of concatenated files, and text that was pasted from YAML. OpenSSL would silently skip such a certificate.
- */
+/* PEM is ASCII. Dropping all other bytes and any indentation repairs a byte order mark in the middle of
+ * concatenated files, and text that was pasted from YAML. OpenSSL would silently skip such a certificate. */
 static BIO *open_pem(BUF_MEM *content)
 {
     size_t size = 0;

@@ -13,68 +13,31 @@ enum {
 /* --- decoding --- */
 
 /* Returns false if it needs more input. A slow producer's first line is never delayed. */
-static bool detect(struct lines *lines)
+static bool read_start(struct lines *lines)
 {
-    uint8_t head[4] = {1, 1, 1, 1};
-    size_t size = lesser(lines->input.size, sizeof head);
-    if (size) memcpy(head, lines->input.data, size);
-    bool little = (head[0] == 0xff && head[1] == 0xfe) || (lines->structured && !head[1]);
-    bool big = (head[0] == 0xfe && head[1] == 0xff) || (lines->structured && !head[0]);
-    bool is_empty_line = head[0] == '\n' && !lines->structured;
-    if (!lines->ended && size < (little || big ? sizeof head : 2) && !is_empty_line) return false;
-    if (head[0] == 0x1f && head[1] == 0x8b)
-        lines->fault = "the file is compressed; decompress it with gunzip";
-    else if ((!head[0] && !head[1]) || ((little || big) && !head[2] && !head[3]))
-        lines->fault = "the file is binary or UTF-32; save it as UTF-8";
-    lines->encoding = big ? LINES_UTF16_BE : LINES_UTF8;
-    if (little) lines->encoding = LINES_UTF16_LE;
-    return true;
-}
-
-static unsigned unit_at(const struct lines *lines, size_t at)
-{
-    bool little = lines->encoding == LINES_UTF16_LE;
-    return (unsigned)lines->input.data[at + little] << 8 | lines->input.data[at + !little];
-}
-
-/* Returns false if the next UTF-16 character is incomplete or invalid. */
-static bool decode_character(struct lines *lines)
-{
-    static const uint8_t leading[] = {0, 0xc0, 0xe0, 0xf0};
-    unsigned code = lines->input.size >= 2 ? unit_at(lines, 0) : 0;
-    size_t size = code >= 0xd800 && code < 0xe000 ? 4 : 2;
-    if (lines->input.size < size) {
-        if (lines->ended && lines->input.size) lines->fault = "the file ends within a UTF-16 character";
-        return false;
-    }
-    if (size == 4) {
-        unsigned low = unit_at(lines, 2);
-        if (code >= 0xdc00 || low < 0xdc00 || low >= 0xe000) {
-            lines->fault = "the line has an unpaired UTF-16 surrogate";
-            return false;
-        }
-        code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
-    }
-    int following = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    buffer_add_byte(&lines->decoded, (uint8_t)(leading[following] | code >> 6 * following));
-    while (following--) buffer_add_byte(&lines->decoded, (uint8_t)(0x80 | (code >> 6 * following & 0x3f)));
-    lines->input = slice_skip(lines->input, size);
+    enum encoding encoding = encoding_of(lines->input);
+    size_t needed = encoding == ENCODING_UTF8 ? 2 : 4;
+    if (!lines->ended && lines->input.size < needed && !slice_is(lines->input, "\n")) return false;
+    lines->encoding = encoding;
+    lines->fault = encoding_fault_at_start(lines->input);
     return true;
 }
 
 /* Moves a part of the input to `decoded`, and returns whether that has grown. */
 static bool decode(struct lines *lines)
 {
-    if ((!lines->encoding && !detect(lines)) || lines->fault || !lines->input.size) return false;
-    size_t before = lines->decoded.size;
-    if (lines->encoding == LINES_UTF8) {
-        size_t size = lesser(lines->input.size, DECODE_BYTES);
-        buffer_add(&lines->decoded, lines->input.data, size);
-        lines->input = slice_skip(lines->input, size);
+    if ((!lines->encoding && !read_start(lines)) || lines->fault || !lines->input.size) return false;
+    struct slice part = slice_of(lines->input.data, lesser(lines->input.size, DECODE_BYTES)), rest = {0};
+    if (lines->encoding == ENCODING_UTF8) {
+        buffer_add_slice(&lines->decoded, part);
     } else {
-        while (lines->decoded.size - before < DECODE_BYTES && decode_character(lines)) continue;
+        uint8_t *out = buffer_reserve(&lines->decoded, ENCODING_DECODED_MAX(DECODE_BYTES));
+        rest = part;
+        lines->decoded.size += encoding_decode_utf16(lines->encoding, &rest, out);
+        lines->fault = encoding_fault_in_rest(rest, lines->ended && part.size == lines->input.size);
     }
-    return lines->decoded.size > before;
+    lines->input = slice_skip(lines->input, part.size - rest.size);
+    return rest.size < part.size;
 }
 
 static void keep_last(struct buffer *buffer, size_t size)
@@ -89,18 +52,6 @@ void lines_add(struct lines *lines, struct slice part)
     buffer_add_slice(&lines->added, part);
     lines->input = buffer_slice(&lines->added);
     lines->ended = !part.size;
-}
-
-void lines_convert(struct buffer *content)
-{
-    struct lines lines = {.structured = true, .input = buffer_slice(content), .ended = true};
-    detect(&lines);
-    while (lines.encoding != LINES_UTF8 && decode(&lines)) continue;
-    if (lines.encoding != LINES_UTF8 && !lines.fault) {
-        content->size = 0;
-        buffer_add_slice(content, buffer_slice(&lines.decoded));
-    }
-    lines_free(&lines);
 }
 
 /* --- splitting --- */

@@ -6,22 +6,21 @@
 #ifndef COORDD_BASE_LINES_H
 #define COORDD_BASE_LINES_H
 
-#include "base/buffer.h"
+#include "base/encoding.h"
 
 /* The caller sets `max`, may set the next three fields, and zeroes the rest. */
 struct lines {
-    size_t max; /* the most bytes in a line */
-    /* In this format, CR and NUL are never data. Every CR then ends a line, and UTF-16 needs no mark. */
-    bool structured;
+    size_t max;         /* the most bytes in a line */
+    bool structured;    /* In this format, CR is never data, so every CR ends a line. */
     struct slice input; /* The bytes that are not decoded yet. Set them here, or call lines_add. */
     bool ended;         /* No further input follows. */
 
     struct slice text;         /* the current line without its end, valid until the next call */
     bool terminated;           /* The current line had an end. */
     unsigned long long number; /* of the current line, from 1 */
-    char error[80];            /* why the current line cannot be read, or "" */
+    char error[96];            /* why the current line cannot be read, or "" */
 
-    enum { LINES_UNKNOWN, LINES_UTF8, LINES_UTF16_LE, LINES_UTF16_BE } encoding;
+    enum encoding encoding; /* 0 until the first bytes have arrived */
     bool cr_only, after_cr;
     const char *fault; /* what is wrong after the decoded text, or NULL */
     struct buffer added, decoded;
@@ -34,8 +33,5 @@ void lines_add(struct lines *lines, struct slice part);
 /* Reads the next line. Returns false after setting `error`, at the end of the input, or if it needs more input. */
 bool lines_next(struct lines *lines);
 void lines_free(struct lines *lines);
-
-/* Converts a whole file of a structured format to UTF-8 if it is valid UTF-16. Line ends and marks stay. */
-void lines_convert(struct buffer *content);
 
 #endif

@@ -64,6 +64,18 @@ READS = [("queue.list_tasks", {"queue": "q", "limit": 3}), ("queue.get", {"queue
 
 
 @needs_released
+@pytest.mark.parametrize("secret", [b"\xff\xfe\x01\xd8" + bytes(range(256)), b"\xff\xfe" + bytes(range(65, 97)),
+                                    "a secret from Windows\r\n".encode("utf-16")], ids=["binary", "like-utf-16", "utf-16"])
+def test_both_versions_read_the_same_secret(tmp_path: Path, secret: bytes) -> None:
+    cluster = Cluster(tmp_path, 3)
+    cluster.secret.write_bytes(secret)
+    with run(LAST_RELEASE, cluster.start):
+        swap(cluster, "n3", SHIPPED)
+        cluster.make_leader("n3")
+        assert cluster["n1"].request("PUT", "/v1/kv/k", b"v")[0] == 201
+
+
+@needs_released
 def test_what_a_transaction_reads_is_kept_alike(tmp_path):
     """Its answer lies in the state, for who asks again: a node of another version that keeps another one would stop."""
     with run(LAST_RELEASE, lambda: Cluster(tmp_path, 3).start()) as cluster:

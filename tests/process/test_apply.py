@@ -115,7 +115,7 @@ def test_a_diff_names_each_changed_setting(site: Site) -> None:
 def test_the_way_a_file_was_saved_makes_no_difference(site: Site) -> None:
     site.apply(FILE)
     for text in (f"---\n{FILE}---\n", json.dumps(json.loads(site.export()), indent="\t", sort_keys=True)):
-        for encoding, end in (("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-be", "\n"), ("utf-8", "\r")):
+        for encoding, end in (("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-8", "\r")):
             assert site.apply(text.replace("\n", end).encode(encoding)) == "0 changed, 6 unchanged\n"
 
 

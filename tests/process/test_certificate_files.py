@@ -40,6 +40,8 @@ def make_pki(tmp_path_factory):
         issuing.run(*command.split())
     (issuing.directory / "empty").write_text("")
     (issuing.directory / "truncated.pem").write_text(cert.read_text() + issuing.ca.read_text()[:200])
+    for name, encodings in (("unmarked", ["utf-16-le"]), ("appended", ["utf-8", "utf-16"]), ("mixed", ["utf-16", "utf-8"])):
+        (issuing.directory / f"{name}.pem").write_bytes(b"".join(map(issuing.ca.read_text().encode, encodings)))
     return types.SimpleNamespace(root=root, middle=middle, issuing=issuing, sibling=sibling, cert=cert, key=key,
                                  alice=issuing.certificate("alice"), expired=issuing.reissue("n1", "expired", 2020))
 
@@ -120,6 +122,9 @@ UNUSABLE = [("key", "pkcs8.key", "is encrypted with a passphrase"),
             ("cert", "n1.p7b", "is a PKCS #7 bundle"),
             ("cert", "truncated.pem", "is damaged: certificate 2"),
             ("ca", "ca.key", "contains no certificate"),
+            ("ca", "unmarked.pem", "mixes encodings, or is UTF-32, or UTF-16 without a byte order mark"),
+            ("ca", "appended.pem", "mixes encodings"),
+            ("ca", "mixed.pem", "mixes encodings"),
             ("ca", "empty", "is empty")]
 OPTIONS = {"client port": {"cert": "--tls-cert", "key": "--tls-key", "ca": "--tls-client-ca"},
            "peer port": {"cert": "--peer-cert", "key": "--peer-key", "ca": "--peer-ca"}}

@@ -142,6 +142,15 @@ def test_a_json_file_can_be_utf16_but_a_value_stays_as_it_is(node, client, enque
     assert (tmp_path / "output").read_bytes() == content
 
 
+@pytest.mark.parametrize(("content", "cause"), [
+    ('{"payload": 1}'.encode("utf-16-le"), "without a byte order mark"), ('{"payload": 1}'.encode("utf-32"), "UTF-32"),
+    ('{"payload": 1}'.encode("utf-16") + b"\n", "ends within a UTF-16")], ids=["unmarked", "utf-32", "truncated"])
+def test_a_json_file_that_cannot_be_decoded_adds_nothing(node, client, enqueue, content: bytes, cause: str) -> None:
+    for code, out, error in enqueue(content, "--json"), ended(client("call", "queue.enqueue", "q", "@input")):
+        assert (code, out) == (2, "") and cause in error
+    assert ready(node) is None
+
+
 def test_lines_fill_a_short_queue(node, enqueue):
     node.request("PUT", "/v1/queues/q?max_len=37")
     code, _, error = enqueue(b"a\n" * 2000, "--lines")

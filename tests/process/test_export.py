@@ -82,7 +82,7 @@ def test_files_as_people_save_them(node, export, load):
     assert load(lines_of({b"b": b"replaced"}) + lines_of(keys))[0] == 0
     text = export("").decode()
     for data in [*((mark + text.replace("\n", "\r\n")).encode(encoding)
-                   for mark in ("", "\ufeff") for encoding in ("utf-8", "utf-16-le", "utf-16-be")),
+                   for mark, encoding in (("", "utf-8"), ("", "utf-8-sig"), ("\ufeff", "utf-16-le"), ("\ufeff", "utf-16-be"))),
                  text.replace("\n", "\r").encode(), ("\n" + text.replace("\n", " \n\t\n ")).encode(), text.strip().encode(),
                  text.encode("utf-8-sig") * 2]:
         assert node.request("DELETE", "/v1/kv?from=%00")[2]["deleted"] == 2
@@ -103,7 +103,7 @@ def test_bad_input_writes_nothing(export, load):
     for data, cause in [*cases, (b"", "empty"), (first + good, "incomplete"), (first + good + first, "incomplete"),
                         (first + good + b'{"exported_keys":201}', "the file has 200"), (gzip.compress(good), "gunzip"),
                         (good.decode().encode("utf-32"), "UTF-32"), (good.decode().encode("utf-16")[:-1], "within a UTF-16"),
-                        (b"\xff\xfe\x00\xd8{\0", "surrogate")]:
+                        (b"\xff\xfe\x00\xd8{\0", "surrogate"), (good.decode().encode("utf-16-le"), "without a byte order mark")]:
         code, out, error = load(data)
         assert (code, out) == (2, "") and cause in error, (cause, error)
     assert "cannot read missing" in load(b"", "missing")[2]

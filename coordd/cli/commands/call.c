@@ -1,7 +1,7 @@
 /* coordd call: invokes any API operation by its name in the operation tables of lib/coord. */
+#include "base/encoding.h"
 #include "base/json_read.h"
 #include "base/json.h"
-#include "base/lines.h"
 #include "coord/codec/time_text.h"
 #include "coordd/cli/commands/describe.h"
 #include "coordd/cli/http/events.h"
@@ -141,10 +141,13 @@ static bool read_body(struct call *call, const char *file)
 {
     if (!cli_input(call->args, file, BODY_MAX, &call->body)) return false;
     if (takes_raw_value(call->operation)) return true;
-    lines_convert(&call->body);
-    if (text_trim(utf8_skip_bom(buffer_slice(&call->body))).size) return true;
-    cli_message(call->args, "%s is empty; to use the default of every argument, leave out @%s",
-                strcmp(file, "-") ? file : "standard input", file);
+    const char *fault = encoding_convert(&call->body), *name = strcmp(file, "-") ? file : "standard input";
+    if (!fault && text_trim(utf8_skip_bom(buffer_slice(&call->body))).size) return true;
+    if (fault)
+        cli_message(call->args, "cannot read %s: %s", name, fault);
+    else
+        cli_message(call->args, "%s is empty; to use the default of every argument, leave out @%s", name,
+                    file);
     return false;
 }
 

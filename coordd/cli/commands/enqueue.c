@@ -1,7 +1,7 @@
 /* coordd enqueue: adds a task to a queue, and optionally waits for its result. */
+#include "base/encoding.h"
 #include "base/json_read.h"
 #include "base/json.h"
-#include "base/lines.h"
 #include "coord/primitive/queue/queue.h"
 #include "coordd/cli/commands/enqueue_lines.h"
 #include "coordd/cli/commands/task_body.h"
@@ -80,10 +80,11 @@ static bool read_task(const struct cli_args *args, struct buffer *body)
     struct buffer input = {0};
     if (isatty(STDIN_FILENO)) cli_message(args, "reading the payload from the terminal; end it with Ctrl-D");
     bool valid = cli_input(args, "-", QUEUE_PAYLOAD_MAX, &input);
-    if (valid && cli_option(args, "json")) lines_convert(&input);
+    const char *fault = valid && cli_option(args, "json") ? encoding_convert(&input) : NULL;
+    if (fault) cli_message(args, "cannot read standard input: %s", fault);
     if (valid && !input.size)
         cli_message(args, "standard input is empty; for an empty payload, pass '' as PAYLOAD");
-    valid = valid && input.size && task_body_add(body, args, buffer_slice(&input), 0);
+    valid = valid && !fault && input.size && task_body_add(body, args, buffer_slice(&input), 0);
     buffer_free(&input);
     return valid;
 }

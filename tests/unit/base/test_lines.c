@@ -51,16 +51,38 @@ static void every_form_gives_the_same_lines(void **state)
     check(false, SLICE("one\rtwo\rthree\rfour\rfive\r"), "one|two|three|four|five|");
 }
 
-static void only_a_structured_format_is_guessed(void **state)
+static void only_a_structured_format_ends_a_line_at_every_cr(void **state)
 {
     (void)state;
     check(false, SLICE("x\ry\nz\r\r\n"), "x\ry|z\r|");
     check(true, SLICE("x\ry\nz\r\r\n"), "x|y|z||");
-    check(true, SLICE("x\0\n\0y\0"), "x|y|");
-    check(true, SLICE("\0x\0\n\0y"), "x|y|");
-    struct lines lines = {.max = 10, .input = SLICE(".\0./x\0"), .ended = true}; /* from find -print0 */
-    assert_true(lines_next(&lines) && slice_equal(lines.text, SLICE(".\0./x\0")));
+}
+
+static void only_a_mark_selects_utf16(void **state)
+{
+    (void)state;
+    const struct slice files[] = {SLICE("x\0\n\0y\0"), SLICE("\0x\0\n\0y"), SLICE("\xff\xfe\0\0x\0\0\0"),
+                                  SLICE("\0\0\xfe\xff\0\0\0x")};
+    for (size_t i = 0; i < 2 * sizeof files / sizeof *files; i++)
+        check(i % 2, files[i / 2],
+              "1: the file is binary, UTF-32, or UTF-16 without a byte order mark; save it as UTF-8");
+}
+
+/* The mark shifts the pairs of surrogates, so that each part of 64 KiB ends within one. */
+static void a_character_can_span_two_parts_of_a_large_file(void **state)
+{
+    (void)state;
+    struct buffer file = {0}, text = {0};
+    buffer_add_text(&file, "\xff\xfe");
+    for (int i = 0; i < 40000; i++) {
+        buffer_add_slice(&file, SLICE("\x3d\xd8\0\xde"));
+        buffer_add_text(&text, "\U0001f600");
+    }
+    struct lines lines = {.max = text.size, .input = buffer_slice(&file), .ended = true};
+    assert_true(lines_next(&lines) && slice_equal(lines.text, buffer_slice(&text)));
     lines_free(&lines);
+    buffer_free(&file);
+    buffer_free(&text);
 }
 
 static void an_error_follows_the_good_lines(void **state)
@@ -70,8 +92,7 @@ static void an_error_follows_the_good_lines(void **state)
           "0123456789|2: the line is too long; the limit is 10 bytes");
     check(false, SLICE("01234567890123456789"), "1: the line is too long; the limit is 10 bytes");
     check(false, SLICE("\xff\xfex\0\n\0y"), "x|2: the file ends within a UTF-16 character");
-    check(false, SLICE("\xff\xfex\0\n\0\0\xd8y\0"), "x|2: the line has an unpaired UTF-16 surrogate");
-    check(false, SLICE("\xff\xfe\0\0x\0\0\0"), "1: the file is binary or UTF-32; save it as UTF-8");
+    check(false, SLICE("\xff\xfex\0\n\0\0\xd8y\0"), "x|2: the text has an unpaired UTF-16 surrogate");
     check(false, SLICE("\x1f\x8b\n"), "1: the file is compressed; decompress it with gunzip");
 }
 
@@ -91,7 +112,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_form_gives_the_same_lines),
-        cmocka_unit_test(only_a_structured_format_is_guessed),
+        cmocka_unit_test(only_a_structured_format_ends_a_line_at_every_cr),
+        cmocka_unit_test(only_a_mark_selects_utf16),
+        cmocka_unit_test(a_character_can_span_two_parts_of_a_large_file),
         cmocka_unit_test(an_error_follows_the_good_lines),
         cmocka_unit_test(a_complete_line_needs_no_further_input),
     };

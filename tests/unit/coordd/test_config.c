@@ -113,6 +113,9 @@ static void what_is_wrong_is_refused_with_its_line(void **state)
     assert_false(reads_bytes("\xff\xfe#\0\n\0n", 7));
     assert_non_null(strstr(error, "settings:2: the file ends within a UTF-16 character"));
     assert_false(reads_bytes("n\0=\0a\0", 6));
+    assert_non_null(
+        strstr(error, "settings:1: the file is binary, UTF-32, or UTF-16 without a byte order mark"));
+    assert_false(reads_bytes("name=\0a", 7));
     assert_non_null(strstr(error, "settings:1: the line contains a NUL byte; save the file as UTF-8"));
 }
 
