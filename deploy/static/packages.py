@@ -1,4 +1,4 @@
-"""Packs the static programs as the wheels and the npm archive of coordd-server. SOURCE_DATE_EPOCH makes the wheels reproducible."""
+"""Packs the static programs as the wheels and the npm archive of coordd-server. SOURCE_DATE_EPOCH dates the wheels."""
 
 import argparse
 import json

@@ -127,8 +127,8 @@ def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
     sources = run("ninja", "-C", str(TREES / "builds" / architecture), "-t", "deps")
     compiled = set(re.findall(r"h2o/source/deps/([^/]+)/", sources))
     components = {component["name"]: component for component in sbom["components"]}
-    assert set(components) == {"h2o", "lmdb", "zstd", "zlib", "jansson", "libyaml", "nghttp2", "libsodium", "libunistring"} | compiled, \
-        "deploy/release/h2o-parts.txt is out of date"
+    libraries = {"h2o", "lmdb", "zstd", "zlib", "jansson", "libyaml", "nghttp2", "libsodium", "libunistring"}
+    assert set(components) == libraries | compiled, "deploy/release/h2o-parts.txt is out of date"
     for kind in "", "-static":
         with tarfile.open(RELEASE / f"{stem(architecture)}{kind}.tar.gz") as archive:
             (linked,) = re.findall(rb"LMDB (0\.9\.\d+): ", archive.extractfile(f"{stem(architecture)}{kind}/coordd").read())
