@@ -2,6 +2,7 @@
 
 import argparse
 import json
+import os
 import subprocess
 import tempfile
 from pathlib import Path
@@ -45,6 +46,8 @@ def write_wheel(output: Path, version: str, architecture: str, folder: Path) -> 
 def write_npm_archive(output: Path, version: str, folders: dict[str, Path]) -> None:
     files = {name: (HERE / "npm" / name).read_bytes() for name in ("README.md", "coordd.sh", "index.d.ts", "index.js")}
     manifest = json.loads((HERE / "npm/package.json").read_bytes()) | {"version": version}
+    if url := os.environ.get("RELEASE_REPOSITORY"):  # See --repository in deploy/release.sh.
+        manifest["repository"] = {"type": "git", "url": url}
     files["package.json"] = json.dumps(manifest, indent=2).encode() + b"\n"
     for architecture, folder in folders.items():
         files |= {f"linux-{NPM_MACHINES[architecture]}/{name}": (folder / name).read_bytes() for name in ("coordd", *DOCUMENTS)}
