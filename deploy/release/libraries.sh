@@ -37,6 +37,8 @@ if [ "$modules" ]; then
 else
     npm install --include=dev --ignore-scripts --no-audit --no-fund --no-package-lock
 fi
-npm pack --ignore-scripts=false --no-update-notifier # The package's prepack script runs the compiler.
+node build.mjs
+npm pkg delete scripts # npm 12 warns about a package that has a prepare script, even if it is already compiled.
+npm pack --no-update-notifier
 
 mv "$scratch/python/dist/coordd-$version-py3-none-any.whl" "$scratch/typescript/coordd-$version.tgz" "$output"

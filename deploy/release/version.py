@@ -21,7 +21,8 @@ PLACES = {
     "deploy/helm/coordd/Chart.yaml": "^(?:version|appVersion): ",
 }
 # In these pages, the current version is part of a file name or of a dependency. Sentences about a release keep its number.
-PAGES = "api/clients/java/README.md", "api/clients/spring/README.md", "api/clients/typescript/README.md", "deploy/README.md"
+PAGES = ("api/clients/README.md", "api/clients/java/README.md", "api/clients/spring/README.md",
+         "api/clients/typescript/README.md", "deploy/README.md")
 IN_A_NAME = r"(?:coordd[a-z-]*[-_/:]|<version>)"
 PLACES |= dict.fromkeys(PAGES, IN_A_NAME)
 

@@ -7,6 +7,8 @@ foreach(name build install)
 endforeach()
 add_pytest(deploy.version full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_version.py)
 add_pytest(deploy.libraries full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_libraries.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
+add_pytest(deploy.package_managers full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_package_managers.py
+  ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.secure full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_secure.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.operate full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_operate.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.java_library full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_java_library.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")

@@ -119,5 +119,6 @@ def test_go(works):
                          ids=["first line", "archive", "checkout", "git"])
 def test_typescript(works, before):
     install = documented(TYPESCRIPT, f"(?<={re.escape(before)})npm [^`\n]*").replace("/REPOSITORY", "$HOME/CHECKOUT")
-    prepare = f"cp /release/*.tgz .\n(cd CHECKOUT; {documented(TYPESCRIPT, 'git branch npm .*')})"
+    branch = f"(cd CHECKOUT; {documented(TYPESCRIPT, 'git branch npm .*')})"
+    prepare = branch if install.startswith("npm pack") else "cp /release/*.tgz ."
     works({"main.mjs": program("ts")}, f"{prepare}\n{install}", "node main.mjs")
