@@ -13,6 +13,7 @@ Writes the release files for amd64 and arm64 into DIR, which must be new or empt
   --amd64-only       leave out arm64, which needs a cross compiler
   --werror           treat compiler warnings as errors
   --go-module PATH   also package the Go library as the module PATH, such as example.com/team/coordd
+  --repository URL   name the repository in the npm packages, such as https://github.com/team/coordd
   --h2o-files DIR    take the source files of h2o from DIR instead of downloading them, and those of LMDB if it has them
   --static-files DIR take the inputs of the static program from DIR, an unpacked coordd-VERSION-static-inputs.tar
   --build-dir DIR    keep downloads and builds in DIR and reuse them (default: a temporary directory)
@@ -31,6 +32,7 @@ fail() {
 }
 
 architectures=(amd64 arm64) werror=OFF h2o_files='' static_files='' go_module='' work='' output=''
+export RELEASE_REPOSITORY='' # The value of repository.url in both npm packages.
 while [ $# -gt 0 ]; do
     case $1 in
     -h | --help) usage; exit 0 ;;
@@ -39,6 +41,12 @@ while [ $# -gt 0 ]; do
     --go-module)
         [ "${2:-}" ] || usage_error "$1 needs a module path"
         go_module=$2
+        shift
+        ;;
+    --repository)
+        [[ ${2:-} = https://?*/?* ]] || usage_error "$1 needs a URL such as https://github.com/team/coordd"
+        url=${2%/}
+        RELEASE_REPOSITORY=git+${url%.git}.git
         shift
         ;;
     --h2o-files | --static-files | --build-dir)

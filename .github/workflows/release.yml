@@ -22,7 +22,7 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash deploy/release.sh --go-module "${GITHUB_SERVER_URL#https://}/$GITHUB_REPOSITORY/api/clients/go" /tmp/release
+      - run: bash deploy/release.sh --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --go-module "${GITHUB_SERVER_URL#https://}/$GITHUB_REPOSITORY/api/clients/go" /tmp/release
       - uses: actions/upload-artifact@v4
         with:
           name: release
@@ -55,7 +55,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        registry: [go, pypi, npm]
+        registry: [go, pypi]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     container: debian:12
@@ -72,6 +72,28 @@ jobs:
       - run: bash deploy/setup.sh registries
       - run: bash deploy/release/upload.sh ${{ matrix.registry }} /tmp/release "$GITHUB_REF_NAME"
         env: # Each upload receives only its own token, and is skipped if the owner has not set that secret.
-          UPLOAD_TOKEN: >-
-            ${{ matrix.registry == 'go' && github.token || matrix.registry == 'pypi' && secrets.PYPI_TOKEN ||
-            matrix.registry == 'npm' && secrets.NPM_TOKEN || '' }}
+          UPLOAD_TOKEN: ${{ matrix.registry == 'go' && github.token || secrets.PYPI_TOKEN }}
+
+  # npm exchanges the identity of this workflow for a short-lived token, so no other job may request that identity.
+  # The owner's settings at npm name this file. Trusted publishing needs npm 11.5.1, which Debian does not have.
+  npm:
+    needs: publish
+    if: vars.NPM_TRUSTED_PUBLISHING == 'true'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+          package-manager-cache: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: /tmp/release
+      - run: bash deploy/release/upload.sh npm /tmp/release "$GITHUB_REF_NAME"

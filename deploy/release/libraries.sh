@@ -4,6 +4,7 @@
 #   libraries.sh OUTPUT_DIRECTORY [NODE_MODULES]
 #
 # NODE_MODULES is a directory that has the development dependencies of the TypeScript library. By default, npm downloads them.
+# RELEASE_REPOSITORY, if set, becomes repository.url in the npm archive.
 set -euo pipefail
 umask 022
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -39,6 +40,7 @@ else
 fi
 node build.mjs
 npm pkg delete scripts # npm 12 warns about a package that has a prepare script, even if it is already compiled.
+[ -z "${RELEASE_REPOSITORY:-}" ] || npm pkg set repository.type=git "repository.url=$RELEASE_REPOSITORY"
 npm pack --no-update-notifier
 
 mv "$scratch/python/dist/coordd-$version-py3-none-any.whl" "$scratch/typescript/coordd-$version.tgz" "$output"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# upload.sh go|pypi|npm DIR TAG uploads the packages of the release in DIR with the token in UPLOAD_TOKEN.
-# Without a token it does nothing. It skips what an earlier run has uploaded, so a failed run can be repeated.
+# upload.sh go|pypi|npm DIR TAG uploads the packages of the release in DIR. It skips what an earlier run has uploaded, so a
+# failed run can be repeated. Go and PyPI use the token in UPLOAD_TOKEN, and are skipped without it. npm authenticates by itself,
+# with the identity of the workflow (trusted publishing) or after `npm login`.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
@@ -11,7 +12,7 @@ fail() {
 
 [[ $# -eq 3 && $1 =~ ^(go|pypi|npm)$ && $2 && $3 ]] || { echo "usage: bash deploy/release/upload.sh go|pypi|npm DIR TAG" >&2; exit 2; }
 target=$1 tag=$3 version=${3#v}
-if [ -z "${UPLOAD_TOKEN:-}" ]; then
+if [ "$target" != npm ] && [ -z "${UPLOAD_TOKEN:-}" ]; then
     echo "upload: skipped $target, which has no token; see \"Before the first release\" in .github/CONTRIBUTING.md"
     exit 0
 fi
@@ -50,15 +51,12 @@ upload_pypi() {
 }
 
 upload_npm() {
-    local registry name archive
-    registry=$(npm config get registry)
-    registry=${registry%/}/
-    echo "${registry#*:}:_authToken=\${UPLOAD_TOKEN}" >"$scratch/npmrc"
-    local npm=(npm --userconfig "$scratch/npmrc" --registry "$registry" --no-update-notifier)
+    local name archive npm=(npm --no-update-notifier)
     for name in coordd coordd-server; do
         archive=./$name-$version.tgz
         if [ "$("${npm[@]}" view --prefer-online "$name@$version" dist.shasum 2>/dev/null)  -" != "$(sha1sum <"$archive")" ]; then
-            "${npm[@]}" publish --access public --ignore-scripts --loglevel warn "$archive"
+            "${npm[@]}" publish --access public --ignore-scripts --loglevel warn "$archive" ||
+                fail "npm did not publish $name; see \"Before the first release\" in .github/CONTRIBUTING.md"
         fi
     done
 }

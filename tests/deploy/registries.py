@@ -1,4 +1,7 @@
-"""Imitations of PyPI, the npm registry and a git host, in one server on loopback. Each requires TOKEN for an upload."""
+"""Imitations of PyPI, the npm registry and a git host, in one server on loopback. Each requires TOKEN for an upload.
+
+For trusted publishing, the server also issues the identity token of a GitHub workflow, which npm exchanges for TOKEN.
+"""
 
 import base64
 import contextlib
@@ -14,6 +17,9 @@ from typing import Any
 
 TOKEN = "token-of-the-test"
 REPOSITORY = "Team/Coordd"
+RUNNER_TOKEN = "credential-of-the-runner"
+# For a public repository, npm would have Sigstore sign a provenance statement, which nothing here imitates.
+IDENTITY = "header." + base64.b64encode(b'{"repository_visibility": "private"}').decode() + ".signature"
 Response = tuple[int, str, bytes]
 
 
@@ -27,6 +33,7 @@ class Registries(ThreadingHTTPServer):
         self.url, self.directory = f"http://127.0.0.1:{self.server_port}", directory
         self.files: dict[str, bytes] = {}
         self.packages: dict[str, Any] = {}
+        self.trusting: set[str] = set()  # The npm packages that trust the workflow.
         self.requests = 0
         self.git = directory / REPOSITORY
         subprocess.run(["git", "init", "--quiet", "--bare", self.git], check=True)
@@ -36,6 +43,11 @@ class Registries(ThreadingHTTPServer):
         return {"TWINE_REPOSITORY_URL": f"{self.url}/legacy/", "PIP_INDEX_URL": f"{self.url}/simple/",
                 "npm_config_registry": f"{self.url}/npm/", "https_proxy": self.url, "no_proxy": "127.0.0.1",
                 "GITHUB_SERVER_URL": "https://github.com", "GITHUB_REPOSITORY": REPOSITORY}
+
+    def identity_variables(self) -> dict[str, str]:
+        """Returns what GitHub sets in a job that has the permission id-token: write."""
+        return {"GITHUB_ACTIONS": "true", "ACTIONS_ID_TOKEN_REQUEST_URL": f"{self.url}/identity/token",
+                "ACTIONS_ID_TOKEN_REQUEST_TOKEN": RUNNER_TOKEN}
 
     def git_config(self) -> str:
         return f'[url "{self.url}/git/"]\ninsteadOf = https://github.com/\n'
@@ -54,17 +66,26 @@ class Handler(BaseHTTPRequestHandler):
         self.server.files[name] = content
         return 200, "text/plain", b""
 
+    def issue(self, credential: str, field: str, token: str) -> Response:
+        if self.headers["Authorization"] != f"Bearer {credential}":
+            return 403, "application/json", b"{}"
+        return 200, "application/json", json.dumps({field: token}).encode()
+
     def npm(self, name: str, body: bytes) -> Response:
         packages = self.server.packages
         if self.command == "GET":
             return 200 if name in packages else 404, "application/json", json.dumps(packages.get(name, {})).encode()
         if self.headers["Authorization"] != f"Bearer {TOKEN}" or name in packages:
             return 403, "application/json", b"{}"
-        packages[name] = json.loads(body)
+        package = json.loads(body)
+        urls = [version.get("repository", {}).get("url") for version in package["versions"].values()]
+        if urls != [f"git+https://github.com/{REPOSITORY}.git"]:
+            return 422, "application/json", b'{"error": "repository.url does not match the repository of the workflow"}'
+        packages[name] = package
         ((file, attachment),) = packages[name].pop("_attachments").items()
         self.server.files[file] = base64.b64decode(attachment["data"])
         for version in packages[name]["versions"].values():
-            version["dist"]["tarball"] = f"{self.server.url}/files/{file}"
+            version["dist"]["tarball"] = f"{self.server.url}/npm/{name}/-/{file}"  # npm 12 fetches no other URLs.
         return 200, "application/json", b"{}"
 
     def git(self, path: str, body: bytes) -> Response:
@@ -83,8 +104,13 @@ class Handler(BaseHTTPRequestHandler):
             prefix = rest.strip("/").replace("-", "_") + "-"
             links = [f'<a href="/files/{name}">{name}</a>' for name in self.server.files if name.startswith(prefix)]
             return 200, "text/html", ("<!DOCTYPE html>" + "".join(link for link in links if ".whl" in link)).encode()
-        if service == "files":
-            return 200, "application/octet-stream", self.server.files[rest]
+        if service == "files" or (service == "npm" and "/-/" in rest):
+            return 200, "application/octet-stream", self.server.files[rest.split("/")[-1]]
+        if service == "identity":
+            return self.issue(RUNNER_TOKEN, "value", IDENTITY)
+        if service == "-":
+            trusts = rest.removeprefix("npm/v1/oidc/token/exchange/package/") in self.server.trusting
+            return self.issue(IDENTITY, "token", TOKEN) if trusts else (404, "application/json", b"{}")
         if service == "legacy":
             return self.pypi_upload(body)
         return self.npm(rest, body) if service == "npm" else self.git(rest, body)

@@ -103,7 +103,8 @@ use_cache() {
 # Builds the release with the given options, and checks the HTTP framing of its binaries, which have their own build of h2o.
 release() {
     rm -rf "$ENGINE_DIR/release" "$ENGINE_DIR/unpacked"
-    step "building the release" bash deploy/release.sh --werror --build-dir "$ENGINE_DIR/builds" "$@" "$ENGINE_DIR/release"
+    step "building the release" bash deploy/release.sh --werror --build-dir "$ENGINE_DIR/builds" \
+        --repository https://github.com/Team/Coordd "$@" "$ENGINE_DIR/release"
     dpkg-deb -x "$ENGINE_DIR"/release/coordd_*_amd64.deb "$ENGINE_DIR/unpacked"
     mkdir "${static_binary%/*}"
     tar -C "${static_binary%/*}" --strip-components=1 -xf "$ENGINE_DIR"/release/coordd-*-amd64-static.tar.gz

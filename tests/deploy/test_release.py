@@ -302,6 +302,7 @@ def test_a_release_is_refused_on_debian_13(system):
 @pytest.mark.parametrize("arguments, status, message", [
     ([], 2, "output directory is missing"), ([""], 2, "is empty"), (["a", "b"], 2, "more than one"),
     (["--fast", "a"], 2, "unknown option --fast"), (["a", "--build-dir"], 2, "--build-dir needs a directory"),
+    (["--repository", "git@example.test:team/coordd", "a"], 2, "--repository needs a URL"),
     (["--build-dir", "a/b", "a"], 2, "outside the output directory"),
     (["--h2o-files", "none", "a"], 1, "none is not a directory"),
     (["--static-files", "none", "a"], 1, "none is not a directory"),

@@ -17,6 +17,7 @@ from tests.support.bare_system import RELEASE, VERSION, needs_release
 from tests.support.go import go
 from tests.support.installed_library import program
 from tests.support.node import TOP
+from tests.support.package_managers import path_with_npm
 
 pytestmark = needs_release
 
@@ -47,17 +48,17 @@ def registries(tmp_path: Path) -> Iterator[Registries]:
         yield server
 
 
-def call(registries: Registries, *command: str | Path, token: str = "") -> "subprocess.CompletedProcess[str]":
+def call(registries: Registries, *command: str | Path, token: str = "", **more: str) -> "subprocess.CompletedProcess[str]":
     home = registries.directory.parent
     variables = {"PATH": os.environ["PATH"], "HOME": str(home), "UPLOAD_TOKEN": token, "PIP_CONFIG_FILE": os.devnull}
-    done = subprocess.run(command, cwd=home, env=variables | registries.variables(), stdin=subprocess.DEVNULL,
+    done = subprocess.run(command, cwd=home, env=variables | registries.variables() | more, stdin=subprocess.DEVNULL,
                           capture_output=True, text=True, timeout=300, check=False)
     assert TOKEN not in done.stdout + done.stderr
     return done
 
 
-def succeeds(registries: Registries, *command: str | Path, token: str = "") -> str:
-    done = call(registries, *command, token=token)
+def succeeds(registries: Registries, *command: str | Path, token: str = "", **more: str) -> str:
+    done = call(registries, *command, token=token, **more)
     assert done.returncode == 0, done
     return done.stdout
 
@@ -78,12 +79,26 @@ def test_pip_installs_both_packages_by_name(registries: Registries, files: Path,
 
 
 def test_npm_installs_both_packages_by_name(registries: Registries, files: Path, tmp_path: Path) -> None:
-    upload(registries, "npm", files)
-    assert registries.files == {path.name: path.read_bytes() for path in files.glob("*.tgz")}
+    command: list[str | Path] = ["bash", SCRIPTS / "upload.sh", "npm", files, f"v{VERSION}"]
+    path = path_with_npm("newest")
+    registries.trusting = {"coordd"}
+    done = call(registries, *command, PATH=path, **registries.identity_variables())
+    assert done.returncode and "ENEEDAUTH" in done.stderr and "did not publish coordd-server" in done.stderr, done
+    assert list(registries.packages) == ["coordd"]
+    registries.trusting.add("coordd-server")
+    succeeds(registries, *command, PATH=path, **registries.identity_variables())
+    assert registries.files == {archive.name: archive.read_bytes() for archive in files.glob("*.tgz")}
     (tmp_path / "package.json").write_text("{}")
-    succeeds(registries, "npm", "install", "--no-audit", "--no-update-notifier", "coordd", "coordd-server")
+    succeeds(registries, "npm", "install", "--no-audit", "--no-update-notifier", "coordd", "coordd-server", PATH=path)
     succeeds(registries, "node", "-e", "require('coordd')")
     assert VERSION in succeeds(registries, "node_modules/.bin/coordd", "version")
+
+
+@pytest.mark.campaign
+def test_the_owner_uploads_the_first_version_to_npm_after_a_login(registries: Registries, files: Path, tmp_path: Path) -> None:
+    (tmp_path / ".npmrc").write_text(f"{registries.url.removeprefix('http:')}/npm/:_authToken={TOKEN}\n")
+    succeeds(registries, "bash", SCRIPTS / "upload.sh", "npm", files, f"v{VERSION}")
+    assert registries.files == {path.name: path.read_bytes() for path in files.glob("*.tgz")}
 
 
 def test_go_gets_the_module_under_the_name_of_the_repository(registries: Registries, files: Path, tmp_path: Path) -> None:

@@ -5,23 +5,25 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from tests.support import conda
 from tests.support.bare_system import ENTER, VERSION
 from tests.support.node import TOP
+from tests.support.toolchains import TOOLCHAINS
 
 WORKFLOW = (TOP / ".github/workflows/release.yml").read_text(encoding="utf-8")
 CONTEXT = {"GITHUB_WORKSPACE": "/workspace", "GITHUB_SERVER_URL": "https://github.com", "GITHUB_REPOSITORY": "Team/Coordd",
            "GITHUB_REF_NAME": f"v{VERSION}", "GITHUB_ACTOR": "alice"}
 # The host may reach the package registries through a proxy.
 AUTHORITIES = "usr/local/share/ca-certificates"
-SYSTEM = {"PATH": "/usr/sbin:/usr/bin", "HOME": "/root", "NODE_EXTRA_CA_CERTS": "/etc/ssl/certs/ca-certificates.crt"}
+SYSTEM = {"PATH": "/node/bin:/usr/sbin:/usr/bin", "HOME": "/root", "NODE_EXTRA_CA_CERTS": "/etc/ssl/certs/ca-certificates.crt"}
 
 
 class Job:
     """A new copy of `bare` in `root`. The directory `artifact` holds the files that pass between the jobs."""
 
     def __init__(self, name: str, bare: Path, root: Path, artifact: Path) -> None:
-        text = re.split(r"\n  \w+:\n", WORKFLOW.split(f"\n  {name}:\n")[1])[0]
-        self.steps: list[tuple[str, str]] = re.findall(r"^      [- ] (run|uses): (.*)$", text, re.M)
+        self.text = re.split(r"\n  \w+:\n", WORKFLOW.split(f"\n  {name}:\n")[1])[0]
+        self.steps: list[tuple[str, str]] = re.findall(r"^      [- ] (run|uses): (.*)$", self.text, re.M)
         self.root, self.artifact = root, artifact
         subprocess.run(["cp", "-a", bare, root], check=True)
         shutil.copytree(Path("/", AUTHORITIES), root / AUTHORITIES, dirs_exist_ok=True)
@@ -40,6 +42,10 @@ class Job:
         if action == "actions/checkout":
             subprocess.run(["git", "-c", "safe.directory=*", "clone", "--quiet", "--depth=1", TOP.as_uri(), "workspace"],
                            cwd=self.root, check=True)
+        elif action == "actions/setup-node":
+            node = TOOLCHAINS["typescript"]
+            assert f"node-version: {node.series(node.newest)}\n" in self.text
+            shutil.copytree(conda.install(f"{node.package}={node.newest}").parent, self.root / "node", symlinks=True)
         elif action == "actions/upload-artifact":
             shutil.copytree(self.root / "tmp/release", self.artifact)
         else:
