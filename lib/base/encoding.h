@@ -8,7 +8,7 @@
 enum encoding { ENCODING_UTF8 = 1, ENCODING_UTF16_LE, ENCODING_UTF16_BE };
 
 /* The largest UTF-8 form of `size` bytes of UTF-16. */
-#define ENCODING_DECODED_MAX(size) ((size) / 2 * 3)
+#define ENCODING_DECODED_MAX(size) ((size_t)(size) / 2 * 3)
 
 enum encoding encoding_of(struct slice file);
 /* Consumes UTF-16 up to the first incomplete or invalid character, and returns the size of its UTF-8 form.
