@@ -54,13 +54,14 @@ static bool take_digits(struct reader *reader)
     return reader->at > before;
 }
 
+/* The text starts with a digit, after an optional minus sign. */
 static bool check_number(struct reader *reader)
 {
     take(reader, '-');
     bool zero = take(reader, '0');
     if (zero && reader->at < reader->end && *reader->at >= '0' && *reader->at <= '9')
         return fail(reader, "has a number with a leading zero");
-    if (!zero && !take_digits(reader)) return fail(reader, "has a number without digits");
+    if (!zero) take_digits(reader);
     if (take(reader, '.') && !take_digits(reader))
         return fail(reader, "has a number that ends with a decimal point");
     if (!take(reader, 'e') && !take(reader, 'E')) return true;
@@ -234,7 +235,8 @@ static bool check_value(struct reader *reader)
     if (byte == '{') return check_container(reader, '}');
     if (byte == '[') return check_container(reader, ']');
     if (byte == '"') return check_string(reader);
-    return byte == '-' || (byte >= '0' && byte <= '9') ? check_number(reader) : check_literal(reader);
+    if (byte == '-' && reader->at + 1 < reader->end) byte = reader->at[1];
+    return byte >= '0' && byte <= '9' ? check_number(reader) : check_literal(reader);
 }
 
 bool json_check(struct slice text, struct arena *arena, struct json_fault *fault)

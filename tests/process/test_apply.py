@@ -138,7 +138,7 @@ def test_an_error_names_its_line_and_changes_nothing(site: Site) -> None:
     assert "-:2: the line is not UTF-8" in site.apply("queues:\n  café: {}".encode("latin-1"), status=2)
     assert "-:3: " in site.apply('{"queues": {\n"a": {},\n"b": {"rate": -1}}}', status=2)
     assert "-:2: " in site.apply('{"queues": {\n"a": {},}}', status=2)
-    assert "comment" in site.apply('// shop\n{"queues": {}}', status=2)
+    assert ":1: the file needs a JSON value" in site.apply('// shop\n{"queues": {}}', status=2)
     doubling = "".join(f"x-{i + 1}: &a{i + 1} [*a{i}, *a{i}]\n" for i in range(40))
     assert "aliases expand" in site.apply("x-0: &a0 text\n" + doubling, status=2)
     assert site.export() == empty

@@ -47,8 +47,7 @@ static bool parse_json(struct document *document, struct slice text)
 {
     struct json_fault fault;
     if (!json_check(text, document->arena, &fault))
-        return document_report(document, document_line_at(text, fault.at),
-                               "the file %s; it must be plain JSON, without comments", fault.what);
+        return document_report(document, document_line_at(text, fault.at), "the file %s", fault.what);
     struct slice json = json_trim(text);
     document->root =
         json_tree(document->arena, json, document_line_at(text, (size_t)(json.data - text.data)));
