@@ -4,6 +4,7 @@
 #   libraries.sh OUTPUT_DIRECTORY [NODE_MODULES]
 #
 # NODE_MODULES is a directory that has the development dependencies of the TypeScript library. By default, npm downloads them.
+# RELEASE_REPOSITORY, if set, becomes repository.url in the npm archive.
 set -euo pipefail
 umask 022
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -37,6 +38,9 @@ if [ "$modules" ]; then
 else
     npm install --include=dev --ignore-scripts --no-audit --no-fund --no-package-lock
 fi
-npm pack --ignore-scripts=false --no-update-notifier # The package's prepack script runs the compiler.
+node build.mjs
+npm pkg delete scripts # npm 12 warns about a package that has a prepare script, even if it is already compiled.
+[ -z "${RELEASE_REPOSITORY:-}" ] || npm pkg set repository.type=git "repository.url=$RELEASE_REPOSITORY"
+npm pack --no-update-notifier
 
 mv "$scratch/python/dist/coordd-$version-py3-none-any.whl" "$scratch/typescript/coordd-$version.tgz" "$output"

@@ -127,8 +127,8 @@ def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
     sources = run("ninja", "-C", str(TREES / "builds" / architecture), "-t", "deps")
     compiled = set(re.findall(r"h2o/source/deps/([^/]+)/", sources))
     components = {component["name"]: component for component in sbom["components"]}
-    assert set(components) == {"h2o", "lmdb", "zstd", "zlib", "jansson", "libyaml", "nghttp2"} | compiled, \
-        "deploy/release/h2o-parts.txt is out of date"
+    libraries = {"h2o", "lmdb", "zstd", "zlib", "jansson", "libyaml", "nghttp2", "libsodium", "libunistring"}
+    assert set(components) == libraries | compiled, "deploy/release/h2o-parts.txt is out of date"
     for kind in "", "-static":
         with tarfile.open(RELEASE / f"{stem(architecture)}{kind}.tar.gz") as archive:
             (linked,) = re.findall(rb"LMDB (0\.9\.\d+): ", archive.extractfile(f"{stem(architecture)}{kind}/coordd").read())
@@ -141,6 +141,8 @@ def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
     parts = re.split(r"^={80}\n(\S+).*\n={80}$", notices, flags=re.M)
     licences = {name.lower(): text for name, text in zip(parts[1::2], parts[2::2])}
     assert set(licences) == set(components)
+    for part in "static-inputs.tar", "GNU LESSER GENERAL PUBLIC LICENSE\n", "GNU GENERAL PUBLIC LICENSE\n":
+        assert part in licences["libunistring"]
     for name, text in licences.items():
         assert "Copyright" in text and re.search("Permission is (hereby )?granted|Redistribution and use", text), (name, text)
 
@@ -300,6 +302,7 @@ def test_a_release_is_refused_on_debian_13(system):
 @pytest.mark.parametrize("arguments, status, message", [
     ([], 2, "output directory is missing"), ([""], 2, "is empty"), (["a", "b"], 2, "more than one"),
     (["--fast", "a"], 2, "unknown option --fast"), (["a", "--build-dir"], 2, "--build-dir needs a directory"),
+    (["--repository", "git@example.test:team/coordd", "a"], 2, "--repository needs a URL"),
     (["--build-dir", "a/b", "a"], 2, "outside the output directory"),
     (["--h2o-files", "none", "a"], 1, "none is not a directory"),
     (["--static-files", "none", "a"], 1, "none is not a directory"),
