@@ -19,7 +19,7 @@ from urllib.parse import unquote
 import pytest
 
 from tests.deploy.conftest import TREES, run
-from tests.support.bare_system import RELEASE, VERSION, System, needs_release, stem
+from tests.support.bare_system import RELEASE, VERSION, System, needs_release, stem, with_proc
 from tests.support.node import TOP, Node, Patient
 
 SOURCES = [line for name in ("h2o", "lmdb") for line in (TOP / "deploy" / name / "SHA256SUMS").read_text("ascii").splitlines()]
@@ -199,7 +199,7 @@ def grants_a_lock(tmp_path, monkeypatch):
                 assert status == 201, grant
                 assert client.request("POST", "/v1/locks/first/acquire?ttl=1h&owner=bob")[0] == 423
             monkeypatch.setenv("COORDD_ENDPOINTS", f"http://127.0.0.1:{node.port}")
-            token = run(str(wrapper), "lock", "second", "--ttl", "1h", "--", "printenv", "COORD_TOKEN")
+            token = run(*with_proc(system.root), str(wrapper), "lock", "second", "--ttl", "1h", "--", "printenv", "COORD_TOKEN")
             assert int(token) > grant["token"]
 
     return check

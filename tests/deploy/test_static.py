@@ -20,7 +20,7 @@ import pytest
 
 from tests.deploy.conftest import TREES, run
 from tests.support.authority import Authority
-from tests.support.bare_system import RELEASE, System, needs_release, stem
+from tests.support.bare_system import RELEASE, System, needs_release, stem, with_proc
 from tests.support.crashes import logged_record, records
 from tests.support.node import TOP, Client, Node, binary, until
 from tests.support.private_network import private_network
@@ -85,12 +85,13 @@ def write(root, name, text):
     (root / name).write_text(text)
 
 
-def coordd(*arguments):
-    return subprocess.run([binary(), *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120)
+def coordd(*arguments, prefix=()):
+    return subprocess.run([*prefix, binary(), *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120)
 
 
 def locks(endpoint, *options):
-    done = coordd("lock", "job", "--ttl", "1h", "--endpoints", endpoint, *options, "--", "/native", "version")
+    done = coordd("lock", "job", "--ttl", "1h", "--endpoints", endpoint, *options, "--", "/native", "version",
+                  prefix=with_proc(Path(binary()).with_suffix("")))
     assert done.returncode == 0 and done.stdout.startswith("coordd "), done
 
 

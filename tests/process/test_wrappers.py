@@ -103,19 +103,6 @@ def test_an_idle_worker_as_process_1_reaps_orphans_and_exits_at_sigterm(node, cl
 
 
 @pytest.mark.timing
-def test_the_command_gets_sigterm_without_proc(node, client, tmp_path):
-    hide = ["-rm", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "sh"]
-    if not shutil.which("unshare") or subprocess.run(["unshare", *hide, "true"], check=False).returncode:
-        pytest.skip("cannot create a mount namespace")
-    script = f"trap 'echo stopped; exit' TERM; {UNTIL_GO}"
-    wrapper = client(*hide, binary(), "lock", "job", "--ttl", "2s", "--", "sh", "-c", script, program="unshare")
-    pids(tmp_path, 1)
-    node.request("POST", "/v1/locks/job/break")
-    code, out, said = ended(wrapper)
-    assert (code, out) == (120, "stopped\n") and "mount /proc" in said
-
-
-@pytest.mark.timing
 def test_the_cause_of_a_loss_is_printed(node, client, tmp_path):
     task = enqueue(node)
     commands = ["lock job", "elect job", "work jobs --tasks 1", "member web a"]

@@ -3,6 +3,7 @@
 import re
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -19,6 +20,11 @@ needs_release = pytest.mark.skipif(not RELEASE.is_dir(), reason="needs the relea
 
 def stem(architecture):
     return f"coordd-{VERSION}-linux-{architecture}"
+
+
+def with_proc(root: Path) -> list[str]:
+    """Returns the start of a command line that runs with /proc mounted in this root directory, as a wrapper needs."""
+    return ["unshare", "--mount", "sh", "-ec", 'mkdir -p "$0/proc"; mount -t proc proc "$0/proc"; exec "$@"', str(root)]
 
 
 class System:

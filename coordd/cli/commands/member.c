@@ -20,7 +20,8 @@ static const struct usage usage = {
             "The member fails if COMMAND crashes or exits with an error, and otherwise leaves the group. At\n"
             "SIGTERM, the member is drained while COMMAND shuts down. Without COMMAND, it remains a member "
             "until\n"
-            "it is stopped. Health checks run before each heartbeat.\n\n"
+            "it is stopped. Health checks run before each heartbeat.\n"
+            "COMMAND must stay in the foreground, because processes that it leaves running are stopped.\n\n"
             "COMMAND keeps running if no node responds, and the member rejoins if it was marked as failed.\n"
             "If another process joins with the same ID, COMMAND is stopped and the exit code is "
             "120.\n\n" PIPE_HELP_HOLDER,
@@ -333,11 +334,13 @@ int member_command(int argc, char **argv)
     struct member member = {.args = &args};
     struct run run = {.args = &args,
                       .outlives_lease = true,
+                      .stops_leftovers = true,
                       .input = -1,
                       .context = &member,
                       .renew = renew,
                       .finish = finish};
-    if (!health_check_configure(&run.check, &args) || !cli_duration(&args, "drain-for", 0, &run.drain_ms))
+    if (!health_check_configure(&run.check, &args) || !cli_duration(&args, "drain-for", 0, &run.drain_ms) ||
+        !run_is_possible(&args))
         return code;
     warn_about_address(&args);
     if (join_at_start(&run, wait_ms)) {

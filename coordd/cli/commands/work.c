@@ -286,12 +286,9 @@ static int memory_file(struct slice text)
  * so it also works in programs that close the descriptors that they inherit. */
 static int export_task_file(const struct work *work)
 {
-    char process[24] = "", path[64];
+    char path[64];
     int file = memory_file(work->task_text);
-    unsetenv("COORD_TASK_FILE");
-    /* getpid would be wrong if /proc belongs to another PID namespace. */
-    if (readlink("/proc/self", process, sizeof process - 1) < 0) return file;
-    snprintf(path, sizeof path, "/proc/%s/fd/%d", process, file);
+    snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), file);
     setenv("COORD_TASK_FILE", path, 1);
     return file;
 }
@@ -463,7 +460,7 @@ int work_command(int argc, char **argv)
     unsigned long left;
     if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
         !cli_duration(&args, "grace", 0, &grace_ms) || !cli_count(&args, "tasks", &left) ||
-        !check_order(&args))
+        !check_order(&args) || !run_is_possible(&args))
         return code;
     warn_about_commas(&args);
     const char *worker = cli_option(&args, "worker");

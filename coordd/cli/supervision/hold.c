@@ -137,6 +137,7 @@ static int run_held(struct waiting *waiting, struct held *held, const struct res
 {
     struct run run = {.args = waiting->args,
                       .lease = waiting->lease,
+                      .stops_leftovers = held->hold->stops_leftovers,
                       .input = -1,
                       .stop_grace_ms = held->grace_ms,
                       .check = held->check,
@@ -207,7 +208,8 @@ int hold_command(const struct hold *hold, int argc, char **argv)
     if (!cli_read(&args, &hold->usage, argc, argv, &code) ||
         !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
         !cli_duration(&args, "max-hold", 0, &held.max_hold_ms) ||
-        !cli_duration(&args, "grace", 0, &held.grace_ms) || !health_check_configure(&held.check, &args))
+        !cli_duration(&args, "grace", 0, &held.grace_ms) || !health_check_configure(&held.check, &args) ||
+        !run_is_possible(&args))
         return code;
     if (cli_option(&args, "grace")) held.grace_ms = larger(held.grace_ms, 1); /* 0 selects the default */
     const char *owner = cli_option(&args, hold->holder[1]);

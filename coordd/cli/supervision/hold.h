@@ -23,6 +23,7 @@ struct hold {
     const char *acquire_action; /* last segment of the request path, such as "acquire" */
     const char *release_action;
     bool yields;              /* the holder obeys a request to yield */
+    bool stops_leftovers;     /* see struct run */
     bool takes_meta;          /* the request has a `meta` parameter, which other clients can read */
     const char *fail_action;  /* replaces release_action if the command failed; NULL: always release */
     const char *settled_code; /* error code that means there is nothing to do, or NULL */

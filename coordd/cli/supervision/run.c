@@ -166,13 +166,12 @@ static void finish_for_supervisor(struct run *run, struct shared *shared)
     client_close(client);
 }
 
-static void warn_without_proc(const struct cli_args *args)
+bool run_is_possible(const struct cli_args *args)
 {
-    static bool checked;
-    if (!checked && !tree_is_visible())
-        cli_message(args, "warning: /proc is missing or belongs to another PID namespace, so processes that "
-                          "the command starts cannot be stopped; mount /proc");
-    checked = true;
+    if (!args->has_command || tree_is_visible()) return true;
+    cli_message(args, "/proc is missing or belongs to another PID namespace, so processes that the command "
+                      "starts could not be stopped; mount /proc");
+    return false;
 }
 
 static void report_kill(const struct run *run, const struct run_result *result)
@@ -183,7 +182,6 @@ static void report_kill(const struct run *run, const struct run_result *result)
 
 struct run_result run_command(struct run *run)
 {
-    warn_without_proc(run->args);
     const sigset_t *signals = signals_block();
     struct shared *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

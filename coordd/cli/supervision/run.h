@@ -49,7 +49,8 @@ struct run_result {
 struct run {
     struct cli_args *args; /* without args->command, the run lasts until a termination signal */
     struct client_lease lease;
-    bool outlives_lease; /* the command keeps running when the lease expires */
+    bool outlives_lease;  /* the command keeps running when the lease expires */
+    bool stops_leftovers; /* the command's background processes must not outlive its grant */
     /* The grant ends timeout_ms after started_ms, even if it is renewed. A timeout of 0 means no limit. */
     uint64_t started_ms, timeout_ms;
     int input;             /* descriptor for the command's standard input; -1: inherit */
@@ -78,6 +79,8 @@ struct run {
     bool (*finish)(struct run *run, struct client *client, const struct run_result *result);
 };
 
+/* Returns false, with a message, if the command's descendants could not be stopped. Call it before requesting a grant. */
+bool run_is_possible(const struct cli_args *args);
 /* Returns the boot_ms time at which the command gets SIGTERM because of run->timeout_ms, or UINT64_MAX if
  * there is no timeout. */
 uint64_t run_timeout_stop_ms(const struct run *run);

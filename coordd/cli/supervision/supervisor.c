@@ -17,6 +17,7 @@ enum {
     READS_MAX = 256,        /* reads of the command's output in a row, so that it cannot delay a renewal */
     KILL_POLL_MS = 20,      /* SIGKILL is repeated at this interval, to catch newly started processes */
     GRACE_MS = 10000,       /* time from SIGTERM to SIGKILL, if the lease lasts that long */
+    LEFTOVERS_MS = 500,     /* time for processes that end by themselves after the command, such as tee */
     SECOND_CHECK_MS = 1000, /* the pause after the first health check that a member passes */
     FAILED_CHECKS_MAX = 2,  /* a holder gives up after this many failed health checks in a row */
     FAILED_FIRST_CHECKS_MAX =
@@ -61,14 +62,6 @@ static void wake_at(uint64_t ms)
     timer_settime(timer, TIMER_ABSTIME, &at, NULL);
 }
 
-/* Returns true if any process received the signal. */
-static bool signal_all(struct shared *shared, pid_t supervisor, int number)
-{
-    if (tree_signal(supervisor, number)) return true;
-    pid_t command = atomic_load(&shared->command); /* without /proc, no other process is known */
-    return command > 0 && kill(command, number) == 0;
-}
-
 int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
 {
     uint64_t now = boot_ms(), stop_ms = atomic_load(&shared->stop_ms),
@@ -76,12 +69,12 @@ int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
     if (now >= kill_ms) {
         if (!atomic_exchange(&shared->stopping, true) && now >= stop_ms) shared->result.lost = true;
         if (kill_ms == atomic_load(&shared->stop_end_ms)) shared->result.grace_expired = true;
-        if (signal_all(shared, supervisor, SIGKILL)) shared->result.killed = true;
+        if (tree_signal(supervisor, SIGKILL)) shared->result.killed = true;
         return KILL_POLL_MS;
     }
     if (now >= stop_ms && !atomic_exchange(&shared->stopping, true)) {
         shared->result.lost = true;
-        signal_all(shared, supervisor, SIGTERM);
+        tree_signal(supervisor, SIGTERM);
     }
     uint64_t next = now >= stop_ms ? kill_ms : lesser(stop_ms, kill_ms);
     if (next != UINT64_MAX) wake_at(next);
@@ -130,7 +123,9 @@ struct supervisor {
     uint64_t check_ms;     /* when the last health check began, or the command if there was none */
     uint64_t grace_end_ms; /* when the SIGTERM that is being held back is delivered; 0: there is none */
     uint64_t drain_end_ms; /* the same for run->drain_ms */
-    bool pausing, woken;   /* pause_until is running; something has happened that ends the pause */
+    /* When the processes that the command has left running get SIGTERM; 0: they may continue, or the command runs. */
+    uint64_t leftovers_end_ms;
+    bool pausing, woken; /* pause_until is running; something has happened that ends the pause */
     /* When each signal last arrived from a sender other than the main process. */
     uint64_t direct_signal_ms[_NSIG];
     uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
@@ -166,7 +161,6 @@ static void start_command(struct supervisor *supervisor)
     if (supervisor->run->output && pipe2(ends, O_CLOEXEC)) abort();
     supervisor->command = fork();
     if (supervisor->command == 0) exec_command(supervisor, self, ends[1]);
-    if (supervisor->command > 0) atomic_store(&supervisor->shared->command, supervisor->command);
     if (supervisor->command < 0) {
         supervisor->shared->result.error = errno;
         supervisor->exited = supervisor->childless = true;
@@ -271,7 +265,7 @@ static void reap(struct supervisor *supervisor)
     while ((id = waitpid(-1, &status, WNOHANG)) > 0)
         if (id == supervisor->command) {
             supervisor->exited = true;
-            atomic_store(&supervisor->shared->command, 0);
+            if (supervisor->run->stops_leftovers) supervisor->leftovers_end_ms = boot_ms() + LEFTOVERS_MS;
             supervisor->shared->result.status = status;
         } else if (id == supervisor->run->check.process) {
             health_check_exited(&supervisor->run->check, status);
@@ -295,24 +289,37 @@ static void stop_voluntarily(struct supervisor *supervisor)
     begin_grace(supervisor);
 }
 
-/* Stops the remaining processes after the command was interrupted or the main process died. This does not
+/* Stops the remaining processes after the command has ended or the main process died. This does not
  * count as a lost grant. */
 static void stop_descendants(struct supervisor *supervisor)
 {
     if (atomic_exchange(&supervisor->shared->stopping, true)) return;
-    if (supervisor->run->outlives_lease || supervisor->shared->result.rejected ||
-        getppid() != supervisor->parent)
+    if (supervisor->shared->result.rejected || getppid() != supervisor->parent)
         stop_soon(supervisor);
     else
         stop_voluntarily(supervisor);
-    signal_all(supervisor->shared, getpid(), SIGTERM);
+    tree_signal(getpid(), SIGTERM);
 }
 
-/* Returns true when the run has finished. If the command exited on its own, background processes that it
- * started are allowed to continue. If it is being stopped, all its descendants must have exited too. */
+/* Returns true when the run has finished. If the command is being stopped, or with run->stops_leftovers,
+ * all its descendants must have exited too. */
 static bool is_finished(const struct supervisor *supervisor)
 {
-    return supervisor->exited && (supervisor->childless || !atomic_load(&supervisor->shared->stopping));
+    bool awaits_descendants = supervisor->leftovers_end_ms || atomic_load(&supervisor->shared->stopping);
+    return supervisor->exited && (supervisor->childless || !awaits_descendants);
+}
+
+/* Stops the processes that the command has left running when that is due. Returns the time of the next call. */
+static uint64_t end_leftovers(struct supervisor *supervisor)
+{
+    if (!supervisor->leftovers_end_ms || supervisor->childless || atomic_load(&supervisor->shared->stopping))
+        return UINT64_MAX;
+    if (boot_ms() < supervisor->leftovers_end_ms) return supervisor->leftovers_end_ms;
+    stop_descendants(supervisor);
+    cli_message(supervisor->run->args,
+                "stopping the processes that the command has left running, because they would outlive the "
+                "grant; run them in the foreground, or wait for them");
+    return UINT64_MAX;
 }
 
 /* Delivers a delayed SIGTERM when it is due. Returns the time of the next call. */
@@ -386,6 +393,7 @@ static int poll_hook(void *context)
     bool has_work = !supervisor->childless || supervisor->run->args->pipe;
     if (has_work && (ended_by_signal || grace_expired || getppid() != supervisor->parent))
         stop_descendants(supervisor);
+    wake_ms = lesser(wake_ms, end_leftovers(supervisor));
     if (is_finished(supervisor) || (supervisor->pausing && supervisor->woken)) return -1;
     int next_ms = shared_enforce_deadlines(supervisor->shared, getpid());
     if (now < grace_end_ms) wake_ms = lesser(wake_ms, grace_end_ms);
@@ -407,7 +415,7 @@ static void check_health(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
     uint64_t interval_ms = client_lease_interval_ms(&run->lease), limit_ms = interval_ms / 2;
-    if (run->shutting_down || atomic_load(&supervisor->shared->stopping)) return;
+    if (supervisor->exited || run->shutting_down || atomic_load(&supervisor->shared->stopping)) return;
     if (run->lease.in_sandbox && boot_ms() < supervisor->check_ms + interval_ms) return;
     supervisor->check_ms = boot_ms();
     health_check_start(&run->check, run->args, limit_ms);
