@@ -6,7 +6,7 @@
 #include "base/base64.h"
 #include "base/json_read.h"
 #include "coord/txn/txn.h"
-#include "coord/wait_abort.h"
+#include "coord/grant/wait_abort.h"
 
 _Static_assert(2 * TOOL_WAIT_MAX_MS <= WAIT_ABORT_KEPT_MS,
                "a call must be abortable for as long as it waits");

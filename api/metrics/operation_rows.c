@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "coord/primitive/backup.h"
-#include "coord/wait_abort.h"
+#include "coord/grant/wait_abort.h"
 
 #include <pthread.h>
 

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 
 bool held_prepare(struct call *call)
 {

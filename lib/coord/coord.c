@@ -3,13 +3,13 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/event.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/legacy/details.h"
 #include "coord/store/key.h"
 #include "coord/journal/journal.h"
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
-#include "coord/object/blocked_request.h"
+#include "coord/grant/blocked_request.h"
 #include "coord/background/due.h"
 
 size_t command_args_max(const struct operation *operation, const void *args)

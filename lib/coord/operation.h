@@ -244,13 +244,13 @@ struct primitive {
     /* Called when the wait (index, tag) ends without a grant, with END_TIMEOUT or END_CLIENT_GONE. The
      * wait has already been removed. May be NULL.
      *
-     * For a blocked request (object/blocked_request.h), `index` is the entry in which it arrived, and `tag`
+     * For a blocked request (grant/blocked_request.h), `index` is the entry in which it arrived, and `tag`
      * is the name of its object. The reason is then END_EXPIRED if the lease that the request named has
      * ended, and END_TIMEOUT if only its node has gone, because the client may retry. */
     void (*wait_ended)(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
     /* Called when the current request, a retry that may wait for `wait_ms`, takes over the wait `tag`. The
      * primitive calls waiter_move and stores the result, but responds to neither request. It is required of
-     * every primitive that calls waiter_attach (object/waiters.h). */
+     * every primitive that calls waiter_attach (grant/waiters.h). */
     void (*wait_moved)(struct apply *apply, struct slice tag, uint64_t wait_ms);
     /* For an attachment to a lease, these return its human-readable path ("/locks/deploy") and its number
      * of waiters. Either may be NULL. */

@@ -12,7 +12,7 @@
 #include "coord/lease/lease.h"
 #include "coord/primitive/lock/lock.h"
 #include "coord/primitive/queue/queue.h"
-#include "coord/object/blocked_request.h"
+#include "coord/grant/blocked_request.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/object/simple_object.h"
 #include "coord/primitive/summary.h"
@@ -20,7 +20,7 @@
 #include "coord/primitive/znode/znode.h"
 #include "coord/txn/txn.h"
 #include "coord/watch/watch.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 
 const struct primitive *const primitives[] = {
     &wait_primitive,      &lease_primitive,

@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "coord/lease/lease.h"
 #include "storage/state/state.h"
 

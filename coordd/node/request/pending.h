@@ -7,7 +7,7 @@
  *   decides between the grant and the end of the wait.
  * - Its outcome can no longer be determined.
  *
- * If a later entry makes a provisional grant to the call (an offer, see coord/offer.h), the node accepts
+ * If a later entry makes a provisional grant to the call (an offer, see coord/grant/offer.h), the node accepts
  * it with a wait.take entry, provided that the client is still connected. That is unnecessary if the entry
  * named this node's session (presence.h).
  *
@@ -25,7 +25,7 @@
 #include "base/map.h"
 #include "coord/coord.h"
 #include "coord/lease/lease_clock.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "coordd/node/request/access/audit.h"
 
 /* A response that lacks the remaining TTLs of its leases. `leases` lists them in their order in the

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "coord/level.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 
 /* --- stored callers --- */
 

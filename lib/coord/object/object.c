@@ -4,7 +4,7 @@
 #include "coord/event.h"
 #include "coord/lease/lease.h"
 #include "coord/lease/lease_pin.h"
-#include "coord/object/blocked_request.h"
+#include "coord/grant/blocked_request.h"
 
 const char *const object_conflict_choices[] = {"takeover", "reject", NULL};
 

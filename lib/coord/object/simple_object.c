@@ -1,7 +1,7 @@
 #include "coord/object/simple_object.h"
 
 #include "base/check.h"
-#include "coord/object/blocked_request.h"
+#include "coord/grant/blocked_request.h"
 #include "coord/background/due.h"
 
 enum { LISTED_BYTES = 512 * 1024 /* A page ends after the row that exceeds this size. */ };

@@ -9,7 +9,7 @@
  * that are inside are notified when they leave. */
 #include "base/check.h"
 #include "coord/access/access.h"
-#include "coord/object/blocked_request.h"
+#include "coord/grant/blocked_request.h"
 #include "coord/object/simple_object.h"
 
 enum { BARRIER_CODE = 24, PARTIES_MAX = 250, PRESENT_MAX = 500, BARRIER_KEPT_MAX = 10000 };

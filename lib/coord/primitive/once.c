@@ -9,7 +9,7 @@
  * arrived, however long it waits or works, and finished work reopens at the end of that period. */
 #include "base/check.h"
 #include "coord/access/access.h"
-#include "coord/object/blocked_request.h"
+#include "coord/grant/blocked_request.h"
 #include "coord/object/simple_object.h"
 #include "coord/wall_time.h"
 #include "coord/object/storage_quota.h"

@@ -2,7 +2,7 @@
 /* Rights over time: waits, on_expire actions, schedules and dead-letter queues after a revocation, the
  * rotation of access tokens, and the replacement of admin tokens. */
 #include "coord/access/access_admins.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/lease/lease.h"
 #include "tests/unit/access/access_world.h"
 

@@ -5,7 +5,7 @@
  * holds. Every other seed lives at level 1, where a lease kept its place in the queue when the client was
  * gone. */
 #include "coord/level.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"
 #include "tests/unit/election/election_model.h"

@@ -1,5 +1,5 @@
 // links: api lib support
-/* Requests that wait to be done again (coord/object/blocked_request.h), by the example of work that is done once. */
+/* Requests that wait to be done again (coord/grant/blocked_request.h), by the example of work that is done once. */
 #include "coord/budget.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"

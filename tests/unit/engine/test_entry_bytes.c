@@ -3,7 +3,7 @@
  * bytes are measured at the arena and the store, independently of the count in coord/budget.h. */
 #include "coord/primitive/kv/kv.h"
 #include "coord/lease/lease.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

@@ -1,7 +1,7 @@
 // links: api lib support
 /* Offers: grants to requests that waited, until the node that has the client takes them. */
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/primitive/lock/transitions/lock_response.h"
 #include "tests/unit/coord_world.h"

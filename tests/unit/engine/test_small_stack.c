@@ -2,7 +2,7 @@
 /* The stack that an entry needs does not depend on the number of objects or waiters that it affects. Each
  * test builds a long line or chain, and applies the entry that sets it off on a thread with a small stack. */
 #include "coord/lease/lease.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 

@@ -2,7 +2,7 @@
 /* Grants of locks and elections whose client was never told of them: what others were told of stays, and
  * nothing is kept for nobody. */
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/lock/lock.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"

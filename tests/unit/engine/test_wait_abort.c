@@ -2,7 +2,7 @@
 /* wait.abort, in the orders of log entries that tests/api/test_mcp_agents.py cannot arrange. */
 #include "coord/primitive/lock/lock.h"
 #include "coord/store/key.h"
-#include "coord/wait_abort.h"
+#include "coord/grant/wait_abort.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"
 

@@ -5,11 +5,11 @@
 
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/cluster.h"
 #include "coord/primitive/lock/contract/lock_results.h"
 #include "coord/primitive/lock/rows/lock_row.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"
 #include "tests/unit/cmocka_all.h"

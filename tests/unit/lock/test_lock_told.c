@@ -6,7 +6,7 @@
  * current; and nobody works beside somebody who excludes him. In the end all that was lost is taken back. */
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "tests/unit/lock/lock_clients.h"
 
 /* --- steps --- */

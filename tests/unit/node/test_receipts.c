@@ -1,7 +1,7 @@
 // links: node_fake support
 /* When the leader accepts an offer on behalf of a distant follower. */
 #include "coord/lease/lease.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/node/fake/node.h"
 

@@ -5,11 +5,11 @@
  * token of a task only rises. At the end all is worked off, and nothing is left over. Every other life is one
  * at level 1. */
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/queue/contract/queue_events.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/task_row.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/queue/task_states.h"

@@ -1,6 +1,6 @@
 // links: daemon support
 /* Calls of streams that hold something, and the commands that undo a grant nobody received. */
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 #include "coordd/watch/held.h"
 #include "tests/unit/bare_world.h"

@@ -1,7 +1,7 @@
 /* Lets the entry that frees an object also finalize the grant to the next waiter, so that a handoff takes one
  * commit instead of two.
  *
- * A provisional grant (coord/offer.h) needs the word of the waiter's node that the client is still
+ * A provisional grant (coord/grant/offer.h) needs the word of the waiter's node that the client is still
  * connected. A node can give that word in advance, for all of its waiters together. It then *confirms its
  * presence*, and the leader names the node's session in the entries that it appends (command.present).
  * - The leader confirms its own presence in every turn in which it has just heard from a quorum.

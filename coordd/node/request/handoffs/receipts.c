@@ -2,8 +2,8 @@
 #include "coordd/node/request/handoffs/receipts.h"
 
 #include "coord/lease/lease.h"
-#include "coord/offer.h"
-#include "coord/wait.h"
+#include "coord/grant/offer.h"
+#include "coord/grant/wait.h"
 #include "coordd/node/context.h"
 #include "coordd/node/propose.h"
 

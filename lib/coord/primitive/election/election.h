@@ -30,8 +30,8 @@
 #include "coord/event.h"
 #include "coord/lease/max_hold.h"
 #include "coord/object/object.h"
-#include "coord/object/waiters.h"
-#include "coord/grant_delivery.h"
+#include "coord/grant/waiters.h"
+#include "coord/grant/grant_delivery.h"
 
 enum {
     ELECTION_CODE = 5,

@@ -3,7 +3,7 @@
 #include "coord/access/access.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/legacy/details.h"
 #include "coord/primitive/election/election.h"
 #include "coord/watch/watch.h"

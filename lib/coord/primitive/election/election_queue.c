@@ -1,7 +1,7 @@
 /* Terms of office and the queue: how an election goes from one leader to the next. */
 #include "base/check.h"
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/election/election.h"
 #include "coord/thresholds.h"
 #include "coord/background/work_turns.h"

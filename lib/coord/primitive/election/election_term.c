@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "coord/access/access.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/legacy/details.h"
 
 /* Loads the election. If the token is not that of the current term, it rejects the request and returns false. */

@@ -35,8 +35,8 @@
 #include "coord/lease/lease.h"
 #include "coord/primitive/lock/contract/lock_attributes.h"
 #include "coord/object/object.h"
-#include "coord/object/waiters.h"
-#include "coord/grant_delivery.h"
+#include "coord/grant/waiters.h"
+#include "coord/grant/grant_delivery.h"
 
 enum {
     LOCK_CODE = 3,

@@ -5,7 +5,7 @@
 #include "coord/legacy/details.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/watch/watch.h"
 #include "coord/primitive/lock/contract/lock_arguments.h"
 #include "coord/primitive/lock/contract/lock_results.h"

@@ -1,7 +1,7 @@
 #include "coord/primitive/lock/transitions/lock_many.h"
 
 #include "base/check.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/lock/contract/lock_results.h"
 #include "coord/primitive/lock/rows/lock_many_row.h"
 #include "coord/primitive/lock/rows/lock_row.h"

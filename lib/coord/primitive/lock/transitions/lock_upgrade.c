@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/lock/contract/lock_events.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/primitive/lock/transitions/lock_emit.h"

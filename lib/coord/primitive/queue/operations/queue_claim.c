@@ -2,7 +2,7 @@
 
 #include "coord/background/timer_line.h"
 #include "coord/legacy/details.h"
-#include "coord/object/waiters.h"
+#include "coord/grant/waiters.h"
 #include "coord/primitive/queue/operations/queue_claim_any.h"
 #include "coord/primitive/queue/rows/queue_index.h"
 #include "coord/primitive/queue/rows/queue_row.h"

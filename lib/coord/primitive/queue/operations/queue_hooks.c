@@ -1,7 +1,7 @@
 #include "coord/primitive/queue/operations/queue_hooks.h"
 
 #include "coord/level.h"
-#include "coord/object/waiters.h"
+#include "coord/grant/waiters.h"
 #include "coord/primitive/queue/rows/queue_claim_any_row.h"
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_tags.h"

@@ -2,7 +2,7 @@
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_WAITER_ROW_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_WAITER_ROW_H
 
-#include "coord/object/waiters.h"
+#include "coord/grant/waiters.h"
 #include "coord/primitive/queue/queue.h"
 
 /* A claim that waits, or that may have to wait. */

@@ -1,7 +1,7 @@
 #include "coord/primitive/queue/transitions/queue_waiters.h"
 
 #include "coord/access/access_later.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/queue/rows/queue_claim_any_row.h"
 
 void queue_waiter_answer(struct queue *queue, const struct queue_waiter *waiter, uint64_t lease,

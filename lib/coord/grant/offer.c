@@ -2,7 +2,7 @@
  * 1. An offer's session is alive and has the attachment (wait_primitive, index).
  * 2. The offer's request is registered as waiting.
  * 3. The offer's operation has an `undo`. */
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 
 #include "base/check.h"
 #include "coord/access/access_later.h"
@@ -11,7 +11,7 @@
 #include "coord/level.h"
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 
 struct offer {
     uint64_t session;

@@ -1,4 +1,4 @@
-#include "coord/grant_delivery.h"
+#include "coord/grant/grant_delivery.h"
 
 #include "base/check.h"
 

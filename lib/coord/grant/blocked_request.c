@@ -1,14 +1,14 @@
-#include "coord/object/blocked_request.h"
+#include "coord/grant/blocked_request.h"
 
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/budget.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
-#include "coord/object/waiters.h"
+#include "coord/grant/waiters.h"
 #include "coord/thresholds.h"
 #include "coord/background/work_turns.h"
 

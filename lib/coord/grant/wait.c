@@ -16,7 +16,7 @@
  *
  * Operation codes: 20 pulse, 21 wait.cancel, 22 state.digest, 23 due, 24 wait.take, 25 clock.set,
  * 26 wait.abort. */
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 
 #include "base/check.h"
 #include "coord/access/access_later.h"
@@ -27,9 +27,9 @@
 #include "coord/store/key.h"
 #include "coord/lease/lease.h"
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/txn/txn.h"
-#include "coord/wait_abort.h"
+#include "coord/grant/wait_abort.h"
 #include "coord/thresholds.h"
 #include "coord/background/timer_line.h"
 #include "coord/background/work_turns.h"

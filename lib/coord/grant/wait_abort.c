@@ -1,10 +1,10 @@
-#include "coord/wait_abort.h"
+#include "coord/grant/wait_abort.h"
 
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/coord.h"
 #include "coord/store/key.h"
-#include "coord/wait.h"
+#include "coord/grant/wait.h"
 
 struct abort_row {
     uint64_t index; /* the entry of the waiting request; 0 if wait.abort came first */

@@ -1,4 +1,4 @@
-#include "coord/object/waiters.h"
+#include "coord/grant/waiters.h"
 
 #include "coord/access/access_later.h"
 #include "coord/store/key.h"
