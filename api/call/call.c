@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/resource.h"
 #include "coord/codec/record_bounds.h"
+#include "coord/grant/grant.h"
 #include "coord/primitive/backup.h"
 #include "coord/txn/retry_items.h"
 #include "coord/txn/txn.h"
@@ -28,14 +29,6 @@ enum {
 static struct dispatcher *dispatcher_of(const struct exchange *exchange)
 {
     return exchange->connection->dispatcher;
-}
-
-bool call_may_grant(const struct operation *operation)
-{
-    const struct record *result = operation->result;
-    for (size_t i = 0; result && i < result->field_count; i++)
-        if (result->fields[i].type == FIELD_RESULTS) return true; /* A transaction may contain grants. */
-    return operation->undo != NULL;
 }
 
 bool call_is_long_lived(const struct exchange *exchange)
@@ -379,7 +372,7 @@ static void discard(struct dispatcher *dispatcher, struct call *call)
 {
     /* The node may have got NOTICE_GONE before it opened the stream, so stream_detach repeats the notice. */
     if (call->stream) stream_detach(call->stream);
-    if (!call->request.read_only && call_may_grant(call->request.operation) &&
+    if (!call->request.read_only && grant_may_need_undo(call->request.operation) &&
         outcome_facts(call->response.outcome)->status < 300) {
         metric_add(&dispatcher->metrics->undelivered, 1);
         notify_node(dispatcher,

@@ -151,9 +151,6 @@ static inline bool call_is_vital(const struct operation *operation)
     return operation->effect == EFFECT_KEEPS || operation->kind == OPERATION_CLUSTER;
 }
 
-/* Returns true if a success of this operation must be undone when the client does not receive it. */
-bool call_may_grant(const struct operation *operation);
-
 /* Returns true if the call was the access check for a page, and the node has allowed it. */
 static inline bool call_allows_page(const struct call *call)
 {

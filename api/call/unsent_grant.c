@@ -2,13 +2,14 @@
 #include "api/call/unsent_grant.h"
 
 #include "api/call/call_internal.h"
+#include "coord/grant/grant.h"
 #include "coord/txn/txn.h"
 
 struct call *unsent_grant_keep(struct call *call)
 {
     const struct guarded_args *guard = call->request.guard;
     if ((guard && guard->retry_key.size) || call->request.read_only ||
-        outcome_facts(call->response.outcome)->status >= 300 || !call_may_grant(call->request.operation))
+        outcome_facts(call->response.outcome)->status >= 300 || !grant_may_need_undo(call->request.operation))
         return NULL;
     struct call *kept = call_new();
     struct arena empty = kept->arena;

@@ -14,6 +14,7 @@
 #include "api/server/crowd.h"
 #include "base/json_field.h"
 #include "base/json_read.h"
+#include "coord/grant/grant.h"
 
 enum {
     STEP_ITEMS = 64,
@@ -389,7 +390,7 @@ static void begin(struct request *request, const struct request_head *head, cons
     request_watch(request);
     for (size_t i = 0; i < items->count; i++) {
         batch->parts[i] = (struct part){.item = items->each[i]};
-        batch->may_grant |= items->each[i].operation && call_may_grant(items->each[i].operation);
+        batch->may_grant |= items->each[i].operation && grant_may_need_undo(items->each[i].operation);
         if (is_renewal(&batch->parts[i])) start_part(batch, i);
     }
     set_ready(batch, !vital || !batch->running);

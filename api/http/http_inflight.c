@@ -8,6 +8,7 @@
 #include "api/http/http.h"
 
 #include "base/check.h"
+#include "coord/grant/grant.h"
 #include "coord/primitive/backup.h"
 
 #include <errno.h>
@@ -66,7 +67,7 @@ static bool needs_hangups(const struct request *request)
 {
     if (request->guest) return request->guest_waits;
     if (request->batch || request->exchange.operation->kind == OPERATION_CLUSTER) return true;
-    return call_is_long_lived(&request->exchange) || call_may_grant(request->exchange.operation);
+    return call_is_long_lived(&request->exchange) || grant_may_need_undo(request->exchange.operation);
 }
 
 /* The client has disconnected, closed its sending side or sent its next request. */

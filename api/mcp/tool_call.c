@@ -5,6 +5,7 @@
 #include "api/mcp/handle.h"
 #include "base/base64.h"
 #include "base/json_read.h"
+#include "coord/grant/grant.h"
 #include "coord/txn/txn.h"
 #include "coord/grant/wait_abort.h"
 
@@ -139,7 +140,7 @@ bool tool_read_arguments(struct slice object, struct call *call, struct tool_opt
         !read_options(object, call, options, problem))
         return false;
     options->invented_key = conditions.retry_key.size && !handle_is_valid(conditions.retry_key);
-    if (options->invented_key && operation->undo) hide_grant(call);
+    if (options->invented_key && grant_has_undo(operation)) hide_grant(call);
     call->response.warning = problem->warning;
     return record_number(operation->args, call->request.args, "wait") <= TOOL_WAIT_MAX_MS ||
            argument_refuse(&argument, SLICE("wait"),

@@ -5,6 +5,7 @@
 #include "api/mcp/handle.h"
 #include "base/json_field.h"
 #include "base/json_read.h"
+#include "coord/grant/grant.h"
 
 /* It is not in the table of outcomes, because no operation responds with it. */
 #define ALREADY_SUCCEEDED_FIELDS                                                                             \
@@ -185,7 +186,7 @@ static void advise_size(const struct operation *operation, const struct fitted *
 static void write_ambiguous_replay(const struct operation *operation, struct slice earlier,
                                    struct arena *arena, struct json *json)
 {
-    if (operation->undo) {
+    if (grant_has_undo(operation)) {
         write_result(SLICE("This call got nothing. If you made the earlier call and have its token, continue "
                            "with that token. Otherwise do not start the work, and " USE_NEW_KEY),
                      SLICE("{" ALREADY_SUCCEEDED_FIELDS "}"), false, true, json);

@@ -7,6 +7,7 @@
 #include "api/call/mailbox.h"
 #include "base/heap.h"
 #include "coord/event.h"
+#include "coord/grant/grant.h"
 #include "coord/watch/watch.h"
 
 /* If the call opens a hold stream, this turns it into a call of the acquiring command and returns true. */
@@ -19,6 +20,7 @@ struct held {
     struct held *next;
     struct arena arena; /* owns everything that the fields below point to */
     struct watch_request request;
+    const struct grant_kind *kind;
     const struct operation *undo;
     const void *undo_args;
     uint64_t token;

@@ -87,6 +87,7 @@ struct txn_args;
 struct event;
 struct event_kind;
 struct footprint;
+struct grant_kind;
 struct operation_result;
 struct watch_request;
 
@@ -162,9 +163,7 @@ struct operation {    // NOLINT(clang-analyzer-optin.performance.Padding): order
     bool (*settled)(const void *result);
     /* For a stream: selects the events and the starting revision. */
     void (*watch)(struct arena *arena, const void *args, struct watch_request *request);
-    /* The name of the command that rolls back a grant whose response could not be delivered. Its arguments
-     * are the fields of the result with the same names. */
-    const char *undo;
+    const struct grant_kind *grant; /* What a success grants (grant/grant.h), or NULL. */
     /* The name of the operation that runs instead if the request body is a JSON array. That operation has
      * no path. The array fills its only FIELD_LIST, and the path parameters fill its fields by name. NULL
      * means that the body must be an object. */
@@ -262,13 +261,6 @@ struct primitive {
     uint64_t (*grant_token)(struct apply *apply, struct slice tag);
     /* Whether an attachment is a waiting request or its remembered place in a queue. May be NULL. */
     bool (*is_wait)(struct slice tag);
-    /* Whether a stored response describes a grant that the client has lost although its lease is alive. The
-     * engine asks before it replays the response to an idempotent retry. May be NULL. */
-    bool (*grant_is_lost)(struct apply *apply, const struct operation_result *result);
-    /* Returns a copy of a result that contains only what stays done when its grant is rolled back, or NULL if
-     * nothing does. May be NULL. */
-    const struct operation_result *(*without_grant)(struct apply *apply,
-                                                    const struct operation_result *result);
     /* Whether `token` is a current fencing token of the object `name`. It must not write. NULL means that
      * Coord-Fence cannot name the objects of this primitive. */
     bool (*token_is_current)(struct apply *apply, struct slice name, uint64_t token);

@@ -121,23 +121,12 @@ void blocked_request_replace(struct apply *apply, const struct operation *operat
 
 /* --- retrying --- */
 
-/* Returns whether the request is for at-most-once work. When its lease expires, such work is permanently
- * lost instead of becoming available again. */
-static bool is_at_most_once(const struct blocked *blocked)
-{
-    const struct field *field = record_field(blocked->item->operation->args, SLICE("at_most_once"));
-    return field && *(const bool *)((const char *)blocked->item->args + field->offset) &&
-           rule_holds(blocked->apply, RULE_OFFER_IF_DELAYED);
-}
-
 static void answer(const struct blocked *blocked, const struct operation_result *result)
 {
     const struct operation *operation = blocked->item->operation;
-    uint64_t ttl_ms = record_number(operation->args, blocked->item->args, "ttl");
-    if (!ttl_ms) ttl_ms = LEASE_TTL_DEFAULT_MS;
-    if (blocked->row.lease || is_at_most_once(blocked)) ttl_ms = 0;
-    if (operation->undo && outcome_facts(result->outcome)->status < 300)
-        offer_grant(blocked->apply, blocked->request, blocked->row.session, ttl_ms, operation,
+    if (grant_has_undo(operation) && outcome_facts(result->outcome)->status < 300)
+        offer_grant(blocked->apply, blocked->request, blocked->row.session,
+                    operation->grant->unclaimed_ms(blocked->apply, blocked->item->args), operation,
                     result->outcome, result->data);
     else
         apply_answer_to(blocked->apply, blocked->request, result->outcome, result->shape, result->data);

@@ -6,11 +6,9 @@
 
 #include "base/check.h"
 #include "coord/access/access_later.h"
-#include "coord/codec/record_field.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/lease/lease.h"
-#include "coord/txn/txn.h"
 #include "coord/grant/wait.h"
 
 struct offer {
@@ -48,7 +46,7 @@ void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t 
     struct operation_result answer = {operation, outcome, operation->result, result, slice_of(NULL, 0)};
     struct offer offer = {origin, {&answer, 1}, access_wait_rights(apply, index)};
     struct key key = key_numbered(KEY_OFFER, index);
-    CHECK(operation->undo);
+    CHECK(grant_has_undo(operation));
     row_put(apply, key_slice(&key), &offer_record, &offer);
     lease_attach(apply, origin, wait_primitive.code, tag_of(&key));
     wait_register(apply, index, wait_primitive.code, slice_of(NULL, 0));
@@ -94,129 +92,12 @@ bool offer_settle(struct apply *apply, uint64_t index)
     return true;
 }
 
-/* --- checking whether a grant is still valid --- */
-
-static const struct operation *sibling_operation(struct apply *apply, const struct operation *operation,
-                                                 const char *suffix)
-{
-    struct slice name = slice_text(operation->name);
-    const char *dot = strchr(operation->name, '.');
-    if (dot) name.size = (size_t)(dot - operation->name);
-    return operation_by_name(arena_printf(apply->arena, "%.*s.%s", SLICE_ARGS(name), suffix));
-}
-
-static bool has_arguments_for(const struct operation *check, const struct record *shape)
-{
-    for (size_t i = 0; i < check->args->field_count; i++)
-        if (!record_field(shape, slice_text(check->args->fields[i].name))) return false;
-    return true;
-}
-
-/* Runs an operation internally. Its result does not count as the response to the current entry. */
-static struct operation_result run_internally(struct apply *apply, const struct operation *operation,
-                                              void *args)
-{
-    struct operation_result result;
-    bool settled = apply->settled, replayed;
-    CHECK(txn_run(apply, &(struct operation_item){operation, args}, &result, &replayed));
-    apply->settled = settled;
-    return result;
-}
-
-/* Returns true if the query `get` still shows the token and the lease of the result. */
-static bool still_has_token(struct apply *apply, const struct operation *get, const struct record *shape,
-                            const void *data)
-{
-    struct operation_result now = run_internally(apply, get, undo_args(apply->arena, get, shape, data, 0));
-    return now.shape && record_number(now.shape, now.data, "token") == record_number(shape, data, "token") &&
-           record_number(now.shape, now.data, "lease") == record_number(shape, data, "lease");
-}
-
-/* Returns true if the query `check` rejects the token of the result, or of any item in its lists. */
-static bool is_stale(struct apply *apply, const struct operation *check, const struct record *shape,
-                     const void *data)
-{
-    if (has_arguments_for(check, shape))
-        return outcome_facts(
-                   run_internally(apply, check, undo_args(apply->arena, check, shape, data, 0)).outcome)
-                   ->status >= 400;
-    for (size_t f = 0; f < shape->field_count; f++) {
-        const struct field *field = &shape->fields[f];
-        if (field->type != FIELD_LIST) continue;
-        struct list list = list_at(field, data);
-        for (size_t i = 0; i < list.count; i++)
-            if (is_stale(apply, check, field->record, item_at(field, list, i))) return true;
-    }
-    return false;
-}
-
-static bool any_has_ended(struct apply *apply, struct list results, bool for_retry)
-{
-    const struct operation_result *items = results.items;
-    for (size_t i = 0; i < results.count; i++)
-        if (grant_has_ended(apply, &items[i], for_retry)) return true;
-    return false;
-}
-
-/* A key that was put with a TTL is not a grant, because the write stays done when the key expires. */
-static bool is_grant(const struct operation_result *answer)
-{
-    const struct field *left = record_field(answer->shape, SLICE("expires_in_ms"));
-    bool created_with_ttl = answer->outcome == OUTCOME_CREATED && left && !(left->flags & FIELD_NULL);
-    return answer->operation->undo || created_with_ttl;
-}
-
-bool grant_has_ended(struct apply *apply, const struct operation_result *granted, bool for_retry)
-{
-    const struct record *shape = granted->shape;
-    struct lease_row row;
-    if (!shape) return false;
-    for (size_t f = 0; f < shape->field_count; f++) {
-        if (shape->fields[f].type != FIELD_RESULTS) continue;
-        struct list results = list_at(&shape->fields[f], granted->data);
-        if (any_has_ended(apply, results, for_retry)) return true;
-    }
-    if (!is_grant(granted)) return false;
-    uint64_t lease = record_number(shape, granted->data, "lease");
-    if (lease && !lease_get(apply, lease, &row)) return true;
-    const struct primitive *primitive = primitive_of(granted->operation);
-    if (primitive->grant_is_lost) return for_retry && primitive->grant_is_lost(apply, granted);
-    const struct operation *check = sibling_operation(apply, granted->operation, "check");
-    if (!check && granted->operation->undo && granted->operation->level >= TOKEN_IN_GET_LEVEL)
-        return !still_has_token(apply, sibling_operation(apply, granted->operation, "get"), shape,
-                                granted->data);
-    return check && is_stale(apply, check, shape, granted->data);
-}
-
 /* --- accepting and rolling back --- */
-
-void *undo_args(struct arena *arena, const struct operation *undo, const struct record *shape,
-                const void *result, uint64_t request)
-{
-    char *args = arena_alloc(arena, undo->args->size);
-    uint64_t gone = END_CLIENT_GONE;
-    for (size_t i = 0; i < undo->args->field_count; i++) {
-        const struct field *to = &undo->args->fields[i], *from;
-        if ((to->flags & FIELD_HIDDEN) && to->type < FIELD_BOOL) {
-            memcpy(args + to->offset, strcmp(to->name, "request") ? &gone : &request, sizeof request);
-            continue;
-        }
-        from = record_field(shape, slice_text(to->name));
-        if (!from && !(to->flags & FIELD_REQUIRED) && !to->initial) continue; /* such as a cooldown */
-        CHECK(from && (from->type <= FIELD_BOOL) == (to->type <= FIELD_BOOL));
-        size_t size = to->type == FIELD_BOOL   ? sizeof(bool)
-                      : to->type < FIELD_BOOL  ? sizeof(uint64_t)
-                      : to->type < FIELD_TEXTS ? sizeof(struct slice)
-                                               : sizeof(struct list);
-        memcpy(args + to->offset, (const char *)result + from->offset, size);
-    }
-    return args;
-}
 
 static void undo_grant(struct apply *apply, const struct operation_result *granted, uint64_t index)
 {
-    const struct operation *undo = operation_by_name(slice_text(granted->operation->undo));
-    run_internally(apply, undo, undo_args(apply->arena, undo, granted->shape, granted->data, index));
+    struct operation_item undo = grant_undo(apply->arena, granted->operation, granted->data, index);
+    grant_run(apply, undo.operation->code, undo.args);
 }
 
 bool offer_roll_back(struct apply *apply, uint64_t index)
@@ -229,8 +110,8 @@ bool offer_roll_back(struct apply *apply, uint64_t index)
 static const struct operation_result *without_grant(struct apply *apply,
                                                     const struct operation_result *granted)
 {
-    const struct primitive *primitive = primitive_of(granted->operation);
-    return primitive->without_grant ? primitive->without_grant(apply, granted) : NULL;
+    const struct grant_kind *kind = granted->operation->grant;
+    return kind->without_grant ? kind->without_grant(apply, granted) : NULL;
 }
 
 /* The rollback is needed even if the grant has ended, because only one of several locks may have ended. A
@@ -315,7 +196,7 @@ void offer_check(struct rows *rows, struct arena *arena)
         struct offer offer;
         key = arena_copy(arena, key);
         CHECK(row_get(&apply, key, &offer_record, &offer) && offer.answer.count == 1);
-        CHECK(((const struct operation_result *)offer.answer.items)->operation->undo);
+        CHECK(grant_has_undo(((const struct operation_result *)offer.answer.items)->operation));
         struct key wait = key_of(KEY_WAIT), attachment = key_of(KEY_ATTACHMENT);
         key_bytes(&wait, slice_skip(key, 1));
         CHECK(rows_get(rows, key_slice(&wait), &value));

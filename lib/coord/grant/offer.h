@@ -19,7 +19,7 @@
 #ifndef COORDD_COORD_OFFER_H
 #define COORDD_COORD_OFFER_H
 
-#include "coord/apply.h"
+#include "coord/grant/grant.h"
 
 /* Use this instead of apply_answer_to for a grant. It either responds to the request of entry `index` or
  * makes it an offer.
@@ -45,24 +45,6 @@ uint64_t offer_session(struct rows *rows, struct arena *arena, uint64_t index);
  * client had seen the grant. A primitive stores `index` in its holder row whether or not an offer was
  * made. */
 bool offer_settle(struct apply *apply, uint64_t index);
-
-/* Builds the arguments of the command `undo`, which rolls back a grant. Each argument is copied from the
- * field of `result` with the same name. Two hidden numeric arguments are special: "request" is set to the
- * entry whose client never received the grant (0 if it did), and "reason" is set to END_CLIENT_GONE. */
-void *undo_args(struct arena *arena, const struct operation *undo, const struct record *shape,
-                const void *result, uint64_t request);
-
-/* Returns true if the grant that a result describes has ended, which is the case if:
- * - its lease has ended;
- * - the primitive has a "check" query, and that query rejects the token;
- * - the operation is of level 3 or later, has no "check" query, and "get" shows a different token or
- *   lease.
- *
- * For a transaction, it is enough that one of its grants has ended. A result that is not a grant never
- * ends. A primitive's grant_is_lost hook replaces both queries, and reports for example a claim whose tasks
- * were taken away. It is consulted only if `for_retry` is set, because no entry of a released level depends
- * on it. */
-bool grant_has_ended(struct apply *apply, const struct operation_result *granted, bool for_retry);
 
 /* Accepts the offer and responds to the request of entry `index` with the grant. If the grant has ended or
  * the caller has lost its rights, the request fails instead, and what is left of the grant is rolled back.

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/grant/blocked_request.h"
+#include "coord/grant/grant.h"
 #include "coord/object/simple_object.h"
 
 enum { BARRIER_CODE = 24, PARTIES_MAX = 250, PRESENT_MAX = 500, BARRIER_KEPT_MAX = 10000 };
@@ -177,6 +178,10 @@ static const struct field enter_fields[] = {
 };
 static const struct record enter_record = RECORD("barrier_enter", barrier_args, enter_fields);
 
+static const struct grant_kind party_grant = {.token = GRANT_AT(barrier, token),
+                                              .lease = GRANT_AT(barrier, lease),
+                                              .expires_in_ms = GRANT_AT(barrier, expires_in_ms)};
+
 /* Adds the party of a new enter request. Returns true if the party is now inside. Otherwise the request is
  * waiting or has received a response. */
 static bool arrive(struct apply *apply, const struct barrier_args *args)
@@ -284,7 +289,7 @@ static const struct operation operations[4] = {
     [OP_ENTER] = SIMPLE_COMMAND(
         300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
         .flags = OPERATION_GROWS | OPERATION_WAITS, .effect = EFFECT_STARTS, .args = &enter_record,
-        .apply = enter, .about = "Waits until all parties have arrived at a barrier.",
+        .apply = enter, .grant = &party_grant, .about = "Waits until all parties have arrived at a barrier.",
         .description =
             "All parties of a round receive the same fencing token. Renew the lease until you leave, because "
             "the barrier breaks if it ends. Entering again with the same `id` leaves the previous round, and "

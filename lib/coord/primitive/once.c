@@ -10,12 +10,21 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/grant/blocked_request.h"
+#include "coord/grant/grant.h"
+#include "coord/lease/lease.h"
+#include "coord/level.h"
 #include "coord/object/simple_object.h"
 #include "coord/wall_time.h"
 #include "coord/object/storage_quota.h"
 #include "coord/background/due.h"
 
-enum { ONCE_CODE = 23, ONCE_RESULT_MAX = 4096, ONCE_KEPT_MAX = 10000 };
+enum {
+    ONCE_CODE = 23,
+    ONCE_FAIL_CODE = 242,
+    ONCE_GET_CODE = 244,
+    ONCE_RESULT_MAX = 4096,
+    ONCE_KEPT_MAX = 10000
+};
 enum once_event { ONCE_BEGUN = 1, ONCE_COMPLETED, ONCE_FAILED, ONCE_ABANDONED, ONCE_REOPENED };
 enum once_state { ONCE_OPEN = 1, ONCE_RUNNING, ONCE_DONE, ONCE_LOST };
 static const char *const state_choices[] = {"open", "running", "done", "lost", NULL};
@@ -264,6 +273,43 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, e
     end(apply, &once, once.at_most_once ? ONCE_LOST : ONCE_OPEN, ONCE_ABANDONED);
 }
 
+/* --- the run as a grant --- */
+
+static bool run_is_current(struct apply *apply, const void *result, bool for_retry)
+{
+    const struct once *run = result;
+    struct simple_name_args name = {run->object.name};
+    (void)for_retry;
+    struct operation_result got = grant_run(apply, ONCE_GET_CODE, &name);
+    const struct once *now = got.data;
+    return got.shape && now->token == run->token && now->lease == run->lease;
+}
+
+static void undo_run(void *args, const void *result, uint64_t request)
+{
+    const struct once *run = result;
+    (void)request;
+    *(struct end_args *)args = (struct end_args){.name = run->object.name, .token = run->token};
+}
+
+/* When its lease expires, at-most-once work is permanently lost instead of becoming available again. */
+static uint64_t unclaimed_ms(const struct apply *apply, const void *arguments)
+{
+    const struct begin_args *args = arguments;
+    if (args->lease || (args->at_most_once && rule_holds(apply, RULE_OFFER_IF_DELAYED))) return 0;
+    return args->ttl_ms ? args->ttl_ms : LEASE_TTL_DEFAULT_MS;
+}
+
+static const struct grant_kind run_grant = {
+    .token = GRANT_AT(once, token),
+    .lease = GRANT_AT(once, lease),
+    .expires_in_ms = GRANT_AT(once, expires_in_ms),
+    .is_current = run_is_current,
+    .undo = ONCE_FAIL_CODE,
+    .undo_args = undo_run,
+    .unclaimed_ms = unclaimed_ms,
+};
+
 /* --- reopening --- */
 
 static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
@@ -304,7 +350,7 @@ static const struct operation operations[6] = {
     [OP_BEGIN] = SIMPLE_COMMAND(
         240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
         .flags = OPERATION_GROWS | OPERATION_WAITS, .effect = EFFECT_STARTS, .args = &begin_record,
-        .apply = begin, .undo = "once.fail",
+        .apply = begin, .grant = &run_grant,
         .about = "Claims a piece of work, unless it is running or already done.",
         .description = "After a 201 response, renew the lease while you work, and then call `once.complete` "
                        "or `once.fail`. With `wait`, a request for running work waits until the work is done "
@@ -319,7 +365,7 @@ static const struct operation operations[6] = {
             "The work does not run again until its `window` or `period` has ended, or it is deleted. "
             "Repeating the request is safe. Work that is `lost` can still be completed with its token.",
         .outcomes = "ok stale_token"),
-    SIMPLE_COMMAND(242, "once.fail", MAY_USE, "POST", "/once/{name}", "/fail", once_record,
+    SIMPLE_COMMAND(ONCE_FAIL_CODE, "once.fail", MAY_USE, "POST", "/once/{name}", "/fail", once_record,
                    .effect = EFFECT_ENDS, .args = &fail_record, .apply = fail,
                    .about = "Gives up running work, so that another client can begin it.",
                    .description = "This also reopens work that was begun with `at_most_once`. Repeating the "
@@ -330,8 +376,9 @@ static const struct operation operations[6] = {
                    .about = "Reopens work that is done or lost, so that it can run again.",
                    .description = "The request fails while the work is running.",
                    .outcomes = "ok once_held precondition_failed"),
-    SIMPLE_GET(244, "once.get", "/once/{name}", once_record, .args = &simple_name_record, .apply = get,
-               .plain = "state owner", .about = "Returns the state, owner and result of a piece of work.",
+    SIMPLE_GET(ONCE_GET_CODE, "once.get", "/once/{name}", once_record, .args = &simple_name_record,
+               .apply = get, .plain = "state owner",
+               .about = "Returns the state, owner and result of a piece of work.",
                .description = "Work that has never been begun is `open`.", .outcomes = "ok"),
     SIMPLE_LIST(245, "once.list", "/once", list_record, .plain = "once: name state owner", .page = "once",
                 .about = "Lists run-once work in name order, optionally by name prefix.", .outcomes = "ok"),

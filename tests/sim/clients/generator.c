@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/access/auth.h"
+#include "coord/grant/grant.h"
 #include "coord/txn/txn.h"
 #include "tests/sim/clients/largest.h"
 #include "tests/sim/world/old_release.h"
@@ -90,7 +91,7 @@ static const struct operation *draw_operation(const struct primitive *primitive,
     for (size_t i = 0; i < primitive->operation_count; i++) {
         const struct operation *operation = &primitive->operations[i];
         if (part ? !is_for_parts(operation, condition) : !is_for_requests(operation)) continue;
-        uint64_t weight = operation->undo ? 3 : 1;
+        uint64_t weight = grant_has_undo(operation) ? 3 : 1;
         count += weight;
         if (draw(count) < weight) drawn = operation;
     }

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/grant/grant.h"
 #include "coord/level.h"
 #include "tests/sim/judges/ledger.h"
 
@@ -127,7 +128,8 @@ void judge_presence_entry(const struct apply *apply, const struct command *comma
         sim_fail("entry %llu names sessions at level %llu", (number)apply->index, (number)apply->level);
     for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
         struct asked *asked = answer->to_index == apply->index ? NULL : ledger_asked_at(answer->to_index);
-        if (!asked || !asked->operation->undo || answer->offered || answer->shape != asked->operation->result)
+        if (!asked || !grant_has_undo(asked->operation) || answer->offered ||
+            answer->shape != asked->operation->result)
             continue;
         if (command->operation == operation_wait_take) {
             if (rule_holds(apply, RULE_OFFERS_CONFIRMED_EARLY)) mark(MARK_OFFER_TAKEN_LATER);

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/grant/grant.h"
 #include "coord/level.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/lock/contract/lock_events.h"
@@ -154,7 +155,7 @@ typedef void each_grant(struct grant *grant, void *context);
 
 static bool takes(const struct operation *operation)
 {
-    return operation->undo || operation->kind == OPERATION_STREAM;
+    return grant_has_undo(operation) || operation->kind == OPERATION_STREAM;
 }
 
 static void find(struct slice path, uint64_t token, each_grant *each, void *context)

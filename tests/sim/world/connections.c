@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/grant/grant.h"
 #include "coord/txn/txn_read.h"
 #include "coord/access/access.h"
 #include "coord/txn/txn.h"
@@ -251,9 +252,10 @@ static void note_success(const struct connection *connection, const struct call 
     if (kind == OPERATION_QUERY && call->request.stale) mark(MARK_READ_STALE);
     if (kind == OPERATION_QUERY && !call->request.stale && connection->follower) mark(MARK_READ_ON_FOLLOWER);
     bool named = record_number(call->request.operation->args, call->request.args, "lease") != 0;
-    if (call->request.operation->undo && named && call->work.index != call->response.revision)
+    if (grant_has_undo(call->request.operation) && named && call->work.index != call->response.revision)
         schemes_granted(connection->at);
-    if (!call->request.operation->undo || !call->request.wait_ms || world.now_ms < connection->sent_ms + 100)
+    if (!grant_has_undo(call->request.operation) || !call->request.wait_ms ||
+        world.now_ms < connection->sent_ms + 100)
         return;
     mark(MARK_GRANT_AFTER_WAIT);
     if (connection->at->seen_term > connection->term_before) mark(MARK_WAIT_SURVIVED_FAILOVER);
@@ -303,7 +305,7 @@ static void hand_back(const struct due *due)
         asked->returned_to = due->process; /* else it does not know the grant */
     struct notice *notice = memory_new(sizeof *notice);
     *notice = (struct notice){.kind = NOTICE_UNDELIVERED, .call = due->call};
-    if (due->call->response.shape && due->call->request.operation->undo &&
+    if (due->call->response.shape && grant_has_undo(due->call->request.operation) &&
         record_number(due->call->response.shape, due->call->response.result, "token"))
         mark(MARK_GRANT_TAKEN_BACK);
     mailbox_notify((struct mailbox *)due->from, notice);

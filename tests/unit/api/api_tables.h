@@ -2,6 +2,7 @@
 #ifndef COORDD_TESTS_UNIT_API_API_TABLES_H
 #define COORDD_TESTS_UNIT_API_API_TABLES_H
 
+#include "coord/grant/grant.h"
 #include "coord/operation.h"
 
 #include <stddef.h>
@@ -184,6 +185,8 @@ static const struct field pieces_fields[] = {
 };
 static const struct record pieces_record = RECORD("pieces", pieces, pieces_fields);
 
+static const struct grant_kind thing_grant = {.undo = 3};
+
 static const struct operation thing_operations[] = {
     {.code = 1,
      .name = "thing.take",
@@ -194,7 +197,7 @@ static const struct operation thing_operations[] = {
      .args = &thing_record,
      .result = &taken_record,
      .refusal = &refusal_record,
-     .undo = "thing.drop",
+     .grant = &thing_grant,
      .about = "Takes a thing."},
     {.code = 2,
      .name = "thing.get",

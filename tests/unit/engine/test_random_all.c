@@ -182,10 +182,10 @@ static const struct operation *draw_operation(unsigned depth)
     for (size_t p = 0; primitives[p]; p++)
         for (size_t i = 0; i < primitives[p]->operation_count; i++) {
             const struct operation *operation = &primitives[p]->operations[i];
-            bool usable =
-                depth ? operation_in_txn(operation)
-                      : operation->undo || (operation->path && (operation->kind == OPERATION_COMMAND ||
-                                                                operation->kind == OPERATION_QUERY));
+            bool usable = depth ? operation_in_txn(operation)
+                                : grant_has_undo(operation) ||
+                                      (operation->path && (operation->kind == OPERATION_COMMAND ||
+                                                           operation->kind == OPERATION_QUERY));
             bool txn = operation == &txn_primitive.operations[0];
             if (!usable || (txn && depth > 2)) continue;
             if (favourite && primitives[p] != world->favourite && !(txn && !depth)) continue;
@@ -309,10 +309,11 @@ static void lose(const struct answer *answer)
 {
     const struct operation *asked = world->asked[answer->to_index];
     struct lost *lost = &world->lost[draw(LOST)];
-    if (!asked || !asked->undo || answer->shape != asked->result || answer->offered || draw(4)) return;
-    lost->undo = operation_by_name(slice_text(asked->undo));
+    if (!asked || !grant_has_undo(asked) || answer->shape != asked->result || answer->offered || draw(4))
+        return;
+    lost->undo = operation_by_code(asked->grant->undo);
     arena_reset(&lost->arena);
-    void *args = undo_args(&world->arena, lost->undo, answer->shape, answer->data, answer->to_index);
+    void *args = grant_undo(&world->arena, asked, answer->data, answer->to_index).args;
     lost->args = record_copy(lost->undo->args, args, &lost->arena, NULL, NULL);
 }
 

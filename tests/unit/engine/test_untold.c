@@ -32,12 +32,11 @@ struct lost {
 static void note_undo(struct coord_world *world, struct lost *lost, const struct operation *operation,
                       const struct record *shape, const void *data)
 {
-    const struct operation *undo = operation->undo ? operation_by_name(slice_text(operation->undo)) : NULL;
-    if (!undo) return;
-    void *args = undo_args(&world->arena, undo, shape, data, world->index);
+    if (!grant_has_undo(operation)) return;
+    struct operation_item undo = grant_undo(&world->arena, operation, data, world->index);
     assert_true(lost->count < MOST);
-    lost->undos[lost->count] = undo;
-    lost->args[lost->count++] = record_copy(undo->args, args, &lost->arena, NULL, NULL);
+    lost->undos[lost->count] = undo.operation;
+    lost->args[lost->count++] = record_copy(undo.operation->args, undo.args, &lost->arena, NULL, NULL);
 }
 
 static void do_untold(struct coord_world *world, struct lost *lost, const char *name, const char *json)

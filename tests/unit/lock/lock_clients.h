@@ -134,10 +134,10 @@ static void lose(const char *locks, const struct operation_result *granted, uint
     assert_true(world->lost_count < LOST);
     if (getenv("SHOW")) printf("   lost\n");
     struct lost *lost = &world->lost[world->lost_count++];
-    *lost = (struct lost){.operation = operation_by_name(slice_text(granted->operation->undo)),
+    *lost = (struct lost){.operation = operation_by_code(granted->operation->grant->undo),
                           .lease = record_number(granted->shape, granted->data, "lease")};
     memcpy(lost->locks, locks, sizeof lost->locks);
-    void *args = undo_args(&world->arena, lost->operation, granted->shape, granted->data, request);
+    void *args = grant_undo(&world->arena, granted->operation, granted->data, request).args;
     lost->args = record_copy(lost->operation->args, args, &lost->arena, NULL, NULL);
     struct buffer bytes = {0};
     record_encode_at(lost->operation->args, args, 1, &bytes);

@@ -3,6 +3,7 @@
 #include "api/call/release.h"
 #include "base/resource.h"
 #include "coord/codec/record_bounds.h"
+#include "coord/grant/grant.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/txn/txn.h"
 #include "tests/unit/node/leader_world.h"
@@ -326,8 +327,9 @@ static void every_grant_can_be_released_under_overload(void **state)
     (void)state;
     for (const struct primitive *const *primitive = primitives; *primitive; primitive++)
         for (size_t i = 0; i < (*primitive)->operation_count; i++) {
-            const char *undo = (*primitive)->operations[i].undo;
-            if (undo) assert_true(command_releases(operation_by_name(slice_text(undo)), NULL));
+            const struct operation *operation = &(*primitive)->operations[i];
+            if (grant_has_undo(operation))
+                assert_true(command_releases(operation_by_code(operation->grant->undo), NULL));
         }
     struct operation_item items[] = {{operation_by_name(SLICE("kv.get")), NULL},
                                      {operation_by_name(SLICE("kv.delete")), NULL},

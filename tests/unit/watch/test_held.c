@@ -50,30 +50,30 @@ static uint64_t holders(struct world *world, const char *name)
 
 static void undo(struct world *world, struct call *call)
 {
-    const struct operation *operation = operation_by_name(slice_text(call->work.operation->undo));
-    const void *args = undo_args(&call->arena, operation, call->response.shape, call->response.result, 0);
-    assert_int_equal(run(world, operation, args)->outcome, OUTCOME_OK);
+    struct operation_item item = grant_undo(&call->arena, call->work.operation, call->response.result, 0);
+    assert_int_equal(run(world, item.operation, item.args)->outcome, OUTCOME_OK);
 }
 
-static void every_undo_of_this_build_can_be_filled_in(void **state)
+static void assert_position(const struct record *result, const char *name, uint16_t position)
+{
+    const struct field *field = record_field(result, slice_text(name));
+    assert_int_equal(position, field ? field->offset + 1 : 0);
+}
+
+static void every_grant_kind_matches_its_result(void **state)
 {
     (void)state;
     size_t count = 0;
     for (size_t p = 0; primitives[p]; p++)
         for (size_t i = 0; i < primitives[p]->operation_count; i++) {
             const struct operation *operation = &primitives[p]->operations[i];
-            if (!operation->undo) continue;
-            const struct operation *back = operation_by_name(slice_text(operation->undo));
-            assert_non_null(back);
-            assert_int_equal(back->kind, OPERATION_COMMAND);
-            for (size_t f = 0; f < back->args->field_count; f++) {
-                const struct field *to = &back->args->fields[f];
-                if (to->flags & FIELD_HIDDEN) continue;
-                const struct field *from = record_field(operation->result, slice_text(to->name));
-                if (!from && !(to->flags & FIELD_REQUIRED) && !to->initial) continue;
-                assert_non_null(from);
-                assert_true((from->type <= FIELD_BOOL) == (to->type <= FIELD_BOOL));
-            }
+            const struct grant_kind *kind = operation->grant;
+            if (!kind) continue;
+            assert_position(operation->result, "token", kind->token);
+            assert_position(operation->result, "lease", kind->lease);
+            assert_position(operation->result, "expires_in_ms", kind->expires_in_ms);
+            assert_position(operation->result, "max_hold_left_ms", kind->max_hold_left_ms);
+            if (kind->undo) assert_int_equal(operation_by_code(kind->undo)->kind, OPERATION_COMMAND);
             count++;
         }
     assert_true(count >= 3);
@@ -186,7 +186,7 @@ static int begin(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        HELD_TEST(every_undo_of_this_build_can_be_filled_in),
+        HELD_TEST(every_grant_kind_matches_its_result),
         HELD_TEST(a_grant_of_one_and_of_several_is_undone),
         HELD_TEST(only_streams_that_hold_have_a_first_command),
         HELD_TEST(a_refusal_is_the_streams),

@@ -69,14 +69,14 @@ static const struct operation operations[] = {
                      .result = &election_term_record,
                      .refusal = &election_held_record,
                      .apply = election_campaign,
-                     .undo = "election.resign",
+                     .grant = &election_grant_kind,
                      .about = "Campaigns for leadership, optionally waiting to be elected.",
                      .description = "The term lasts until the leader resigns, its lease ends or its "
                                     "`max_hold` has passed. If the named lease already leads, the response "
                                     "is 200, and the term continues with the new `priority` and `value`.",
                      .outcomes = "created ok election_held too_many_waiters senseless wait_broken_off "
                                  "session_over lease_not_found lease_over lease_full"},
-    {.code = 81,
+    {.code = ELECTION_RESIGN_CODE,
      .name = "election.resign",
      .may = MAY_USE,
      .on = "/elections/{name}",
@@ -155,7 +155,7 @@ static const struct operation operations[] = {
      .description = "The next candidate is elected immediately. The former leader may keep working until its "
                     "next renewal fails, so only fencing tokens protect a resource in the meantime.",
      .outcomes = "ok nobody_leads"},
-    {.code = 86,
+    {.code = ELECTION_CHECK_CODE,
      .name = "election.check",
      .may = MAY_READ,
      .on = "/elections/{name}",
@@ -243,7 +243,7 @@ static const struct operation operations[] = {
      .result = &election_term_record,
      .refusal = &election_held_record,
      .apply = election_take,
-     .undo = "election.resign",
+     .grant = &election_grant_kind,
      .about = "Campaigns for a hold stream, attached to the session of the stream's node.",
      .outcomes = "created election_held too_many_waiters senseless session_over"},
     {.code = 92,

@@ -35,6 +35,8 @@
 
 enum {
     ELECTION_CODE = 5,
+    ELECTION_RESIGN_CODE = 81,
+    ELECTION_CHECK_CODE = 86,
     ELECTION_HISTORY = 16,
     ELECTION_CANDIDATES_MAX = 10000,
     ELECTION_KEPT_MAX = 10000,
@@ -133,6 +135,7 @@ void election_hold(struct arena *arena, const void *args, struct watch_request *
 /* --- election_term.c --- */
 extern const struct record election_resign_record, election_resigned_record, election_proclaim_record,
     election_renewed_record, election_transfer_record, election_break_record, election_broken_record;
+extern const struct grant_kind election_grant_kind;
 void election_resign(struct apply *apply, const void *arguments);
 uint64_t election_resign_successor(struct apply *apply, const void *arguments);
 void election_proclaim(struct apply *apply, const void *arguments);
@@ -209,6 +212,14 @@ extern const struct event_kind election_events[ELECTION_EVENTS];
  * term, so END_MAX_HOLD is stored as ELECTION_END_MAX_HOLD. */
 enum { ELECTION_END_MAX_HOLD = END_CLIENT_GONE + 1 };
 extern const char *const election_reason_choices[];
+/* A term, as responses show it. */
+struct term_view {
+    struct slice name;
+    struct term term;
+    uint64_t expires_in_ms, waited_ms;
+    bool current;
+    struct slice by;
+};
 struct election_name_args {
     struct slice name;
 };

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "coord/access/access.h"
+#include "coord/grant/grant.h"
 #include "coord/grant/offer.h"
 #include "coord/legacy/details.h"
 
@@ -108,6 +109,33 @@ void election_resign(struct apply *apply, const void *arguments)
     election_advance(&election);
     election_save(&election);
 }
+
+/* --- the term as a grant --- */
+
+static bool term_is_current(struct apply *apply, const void *result, bool for_retry)
+{
+    const struct term_view *leader = result;
+    (void)for_retry;
+    return grant_passes(apply, ELECTION_CHECK_CODE,
+                        &(struct election_token_args){leader->name, leader->term.token});
+}
+
+static void undo_term(void *args, const void *result, uint64_t request)
+{
+    const struct term_view *leader = result;
+    *(struct resign_args *)args = (struct resign_args){
+        .name = leader->name, .token = leader->term.token, .request = request, .reason = END_CLIENT_GONE};
+}
+
+const struct grant_kind election_grant_kind = {
+    .token = GRANT_AT(term_view, term.token),
+    .lease = GRANT_AT(term_view, term.lease),
+    .expires_in_ms = GRANT_AT(term_view, expires_in_ms),
+    .max_hold_left_ms = GRANT_AT(term_view, term.max_hold_timer),
+    .is_current = term_is_current,
+    .undo = ELECTION_RESIGN_CODE,
+    .undo_args = undo_term,
+};
 
 /* --- proclaim --- */
 

@@ -21,70 +21,63 @@ const struct record election_token_record = RECORD("election_token", election_to
 
 /* --- a term --- */
 
-struct leadership {
-    struct slice name;
-    struct term term;
-    uint64_t expires_in_ms, waited_ms;
-    bool current;
-    struct slice by;
-};
 static const struct field term_fields[] = {
-    FIELD(1, NAME, leadership, name, "name", .about = "Name of the election."),
-    FIELD(2, UINT, leadership, term.token, "token",
+    FIELD(1, NAME, term_view, name, "name", .about = "Name of the election."),
+    FIELD(2, UINT, term_view, term.token, "token",
           .about = "Fencing token of the leadership term. It is higher than that of every earlier term of "
                    "this election."),
-    FIELD(3, LEASE, leadership, term.lease, "lease", .about = "Lease that the term is attached to."),
-    FIELD(4, TEXT, leadership, term.candidate, "candidate", .about = "Name of the leader."),
-    FIELD(5, JSON, leadership, term.value, "value", .about = "Value that the leader publishes, or null."),
-    FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms",
+    FIELD(3, LEASE, term_view, term.lease, "lease", .about = "Lease that the term is attached to."),
+    FIELD(4, TEXT, term_view, term.candidate, "candidate", .about = "Name of the leader."),
+    FIELD(5, JSON, term_view, term.value, "value", .about = "Value that the leader publishes, or null."),
+    FIELD(6, REMAINING, term_view, expires_in_ms, "expires_in_ms",
           .about = "Milliseconds for which the leader may rely on the term without a renewal, counted from "
                    "when the request was sent. After a wait, renew once and count from that renewal."),
-    FIELD(7, UINT, leadership, waited_ms, "waited_ms",
+    FIELD(7, UINT, term_view, waited_ms, "waited_ms",
           .about = "Milliseconds that the request waited in the queue."),
-    MAX_HOLD_LEFT_FIELD(8, leadership, term.max_hold_timer),
+    MAX_HOLD_LEFT_FIELD(8, term_view, term.max_hold_timer),
 };
-const struct record election_term_record = RECORD("election_term", leadership, term_fields);
+const struct record election_term_record = RECORD("election_term", term_view, term_fields);
 
 static const struct field leader_fields[] = {
-    FIELD(1, TEXT, leadership, term.candidate, "candidate", .about = "Name of the leader."),
-    FIELD(2, JSON, leadership, term.value, "value", .about = "Value that the leader publishes, or null."),
-    FIELD(3, UINT, leadership, term.token, "token", .about = "Fencing token of the leadership term."),
-    FIELD(4, TIME, leadership, term.since_ms, "since", .about = "Time at which the term began."),
-    FIELD(5, LEASE, leadership, term.lease, "lease", .about = "Lease that the term is attached to."),
-    FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms",
+    FIELD(1, TEXT, term_view, term.candidate, "candidate", .about = "Name of the leader."),
+    FIELD(2, JSON, term_view, term.value, "value", .about = "Value that the leader publishes, or null."),
+    FIELD(3, UINT, term_view, term.token, "token", .about = "Fencing token of the leadership term."),
+    FIELD(4, TIME, term_view, term.since_ms, "since", .about = "Time at which the term began."),
+    FIELD(5, LEASE, term_view, term.lease, "lease", .about = "Lease that the term is attached to."),
+    FIELD(6, REMAINING, term_view, expires_in_ms, "expires_in_ms",
           .about = "Milliseconds until the term ends if it is not renewed."),
-    FIELD(7, TEXT, leadership, by, "by", .flags = FIELD_NULL, .level = 3,
+    FIELD(7, TEXT, term_view, by, "by", .flags = FIELD_NULL, .level = 3,
           .about = "Identity of the access token that won the term; null if access control was off."),
-    MAX_HOLD_LEFT_FIELD(8, leadership, term.max_hold_timer),
+    MAX_HOLD_LEFT_FIELD(8, term_view, term.max_hold_timer),
 };
-static const struct record leader_record = RECORD("election_leader", leadership, leader_fields);
+static const struct record leader_record = RECORD("election_leader", term_view, leader_fields);
 
 static const struct field check_fields[] = {
-    FIELD(1, NAME, leadership, name, "name", .about = "Name of the election."),
-    FIELD(2, UINT, leadership, term.token, "token", .about = "Fencing token that was checked."),
-    FIELD(3, BOOL, leadership, current, "current",
+    FIELD(1, NAME, term_view, name, "name", .about = "Name of the election."),
+    FIELD(2, UINT, term_view, term.token, "token", .about = "Fencing token that was checked."),
+    FIELD(3, BOOL, term_view, current, "current",
           .about = "Always true, because a stale token fails with `fenced`."),
-    FIELD(4, TEXT, leadership, term.candidate, "candidate", .about = "Name of the leader."),
-    FIELD(5, LEASE, leadership, term.lease, "lease", .about = "Lease that the term is attached to."),
-    FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms",
+    FIELD(4, TEXT, term_view, term.candidate, "candidate", .about = "Name of the leader."),
+    FIELD(5, LEASE, term_view, term.lease, "lease", .about = "Lease that the term is attached to."),
+    FIELD(6, REMAINING, term_view, expires_in_ms, "expires_in_ms",
           .about = "Milliseconds until the term ends if it is not renewed."),
-    MAX_HOLD_LEFT_FIELD(7, leadership, term.max_hold_timer),
+    MAX_HOLD_LEFT_FIELD(7, term_view, term.max_hold_timer),
 };
-const struct record election_check_record = RECORD("election_check", leadership, check_fields);
+const struct record election_check_record = RECORD("election_check", term_view, check_fields);
 
 /* Somebody leads. */
-static struct leadership *leader_of(const struct election *election)
+static struct term_view *leader_of(const struct election *election)
 {
     const struct term *term = election->row.leader;
-    struct leadership *leader = arena_alloc(election->apply->arena, sizeof *leader);
-    *leader = (struct leadership){
+    struct term_view *leader = arena_alloc(election->apply->arena, sizeof *leader);
+    *leader = (struct term_view){
         .name = election->name, .term = *term, .expires_in_ms = term->lease, .current = true};
     return leader;
 }
 
 const void *election_term(struct election *election, uint64_t waited_ms)
 {
-    struct leadership *leader = leader_of(election);
+    struct term_view *leader = leader_of(election);
     leader->waited_ms = waited_ms;
     return leader;
 }
@@ -141,7 +134,7 @@ void election_leader_value(struct apply *apply, const void *arguments)
 struct view {
     struct slice name;
     struct election_row row;
-    const struct leadership *leader;
+    const struct term_view *leader;
     uint64_t position;
     const struct term_past *ended;
     const struct yield_request *yield;
@@ -179,7 +172,7 @@ const struct record election_held_record = RECORD("election_held", view, held_fi
 
 static struct view view_of(const struct election *election)
 {
-    struct leadership *leader = election->row.leader ? leader_of(election) : NULL;
+    struct term_view *leader = election->row.leader ? leader_of(election) : NULL;
     if (leader) leader->by = election_by(election);
     return (struct view){.name = election->name, .row = election->row, .leader = leader};
 }

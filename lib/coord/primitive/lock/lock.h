@@ -40,8 +40,11 @@
 
 enum {
     LOCK_CODE = 3,
-    LOCK_ACQUIRE_CODE = 40, /* The codes of the operations whose waiters get a grant later. */
+    LOCK_ACQUIRE_CODE = 40, /* The codes of the operations that lower layers refer to. */
+    LOCK_RELEASE_CODE = 41,
+    LOCK_CHECK_CODE = 45,
     LOCK_ACQUIRE_MANY_CODE = 48,
+    LOCK_RELEASE_MANY_CODE = 49,
     LOCK_HISTORY = 8,
     LOCK_FORMER_MAX = 16, /* The most earlier tokens that stay valid after upgrades. */
     LOCK_WAITERS_MAX = 10000,

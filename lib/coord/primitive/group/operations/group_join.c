@@ -1,6 +1,7 @@
 #include "coord/primitive/group/operations/group_join.h"
 
 #include "coord/access/access_later.h"
+#include "coord/grant/grant.h"
 #include "coord/legacy/details.h"
 #include "coord/level.h"
 #include "coord/primitive/group/contract/group_arguments.h"
@@ -32,6 +33,10 @@ static struct group_joined *joined(struct group *group, const struct member *mem
                                     .cluster_level = group_level_shown(group->apply)};
     return result;
 }
+
+const struct grant_kind group_grant_kind = {.token = GRANT_AT(group_joined, token),
+                                            .lease = GRANT_AT(group_joined, lease),
+                                            .expires_in_ms = GRANT_AT(group_joined, expires_in_ms)};
 
 static void say(struct apply *apply, struct member *member, const struct group_join_args *args)
 {

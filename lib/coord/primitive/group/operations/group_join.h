@@ -5,6 +5,7 @@
 
 #include "coord/primitive/group/group.h"
 
+extern const struct grant_kind group_grant_kind;
 void group_join(struct apply *apply, const void *arguments);
 void group_leave(struct apply *apply, const void *arguments);
 void group_drain(struct apply *apply, const void *arguments);

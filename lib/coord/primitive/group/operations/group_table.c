@@ -140,6 +140,7 @@ static const struct operation operations[] = {
          .refusal = &group_refused_record,
          .shown = &member_view_record,
          .apply = group_join,
+         .grant = &group_grant_kind,
          .about = "Adds a member to a group, or updates a member's details.",
          .description =
              "Without `token`, a new membership starts, and by default it replaces any member with the same "

@@ -4,6 +4,7 @@
 #include "coord/primitive/lock/contract/lock_arguments.h"
 #include "coord/primitive/lock/contract/lock_events.h"
 #include "coord/primitive/lock/contract/lock_results.h"
+#include "coord/primitive/lock/operations/lock_grants.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/primitive/lock/operations/lock_acquire.h"
 #include "coord/primitive/lock/operations/lock_acquire_many.h"
@@ -89,7 +90,7 @@ static const struct operation operations[] = {
      .refusal = &lock_held_record,
      .apply = lock_acquire,
      .queues = lock_acquire_queues,
-     .undo = "lock.release",
+     .grant = &lock_grant_kind,
      .about = "Acquires a lock, optionally waiting for it.",
      .description =
          "The hold lasts until it is released, its lease ends or its `max_hold` has passed. If the named "
@@ -112,13 +113,13 @@ static const struct operation operations[] = {
      .result = &lock_many_grant_record,
      .refusal = &lock_held_record,
      .apply = lock_acquire_many,
-     .undo = "lock.release_many",
+     .grant = &lock_many_grant_kind,
      .about = "Acquires several locks atomically, or the first of them that is available.",
      .description = "The locks share one fencing token and one lease. The request holds none of them "
                     "while it waits. Release them together with `lock.release_many`.",
      .outcomes = "created ok lock_held partly_held deadlock mode_conflict too_many_waiters senseless "
                  "wait_broken_off session_over lease_not_found lease_over lease_full"},
-    {.code = 49,
+    {.code = LOCK_RELEASE_MANY_CODE,
      .name = "lock.release_many",
      .tool = &release_many_tool,
      .may = MAY_OWN,
@@ -132,7 +133,7 @@ static const struct operation operations[] = {
      .about = "Releases all locks that were granted together under one token.",
      .description = "The request also succeeds if none of the locks is still held; `names` is then empty.",
      .outcomes = "ok"},
-    {.code = 41,
+    {.code = LOCK_RELEASE_CODE,
      .name = "lock.release",
      .tool = &release_tool,
      .may = MAY_USE,
@@ -263,11 +264,11 @@ static const struct operation operations[] = {
      .result = &lock_grant_record,
      .refusal = &lock_held_record,
      .apply = lock_take,
-     .undo = "lock.release",
+     .grant = &lock_grant_kind,
      .about = "Acquires a lock for a hold stream, attached to the session of the stream's node.",
      .outcomes = "created lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit "
                  "too_many_waiters senseless session_over"},
-    {.code = 45,
+    {.code = LOCK_CHECK_CODE,
      .name = "lock.check",
      .may = MAY_READ,
      .on = "/locks/{name}",

@@ -1,6 +1,7 @@
 #include "coord/primitive/queue/operations/queue_claim.h"
 
 #include "coord/background/timer_line.h"
+#include "coord/grant/grant.h"
 #include "coord/legacy/details.h"
 #include "coord/grant/waiters.h"
 #include "coord/primitive/queue/operations/queue_claim_any.h"
@@ -18,7 +19,9 @@
 #include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/primitive/queue/transitions/task_retention.h"
 
-const struct operation_result *queue_finished_only(struct apply *apply, const struct operation_result *result)
+/* Copies a queue.next result without its claimed tasks. Returns NULL unless the request finished tasks. */
+static const struct operation_result *finished_only(struct apply *apply,
+                                                    const struct operation_result *result)
 {
     const struct claimed *granted = result->data;
     if (result->operation != operation_by_code(QUEUE_NEXT_CODE) || !granted->finished.count) return NULL;
@@ -135,17 +138,18 @@ void queue_claim_any(struct apply *apply, const void *arguments)
     if (usable(apply, args)) claim_any_take(apply, args, new_waiter(apply, args, NULL));
 }
 
-bool queue_claim_is_over(struct apply *apply, const struct operation_result *answer)
+/* A claim is current while one of its tasks is. An offer needs only its lease, because that is what stored entries do. */
+static bool claim_is_current(struct apply *apply, const void *result, bool for_retry)
 {
-    const struct claimed *claimed = answer->data;
-    if (answer->shape != &queue_claimed_record && answer->shape != &queue_next_result_record) return false;
+    const struct claimed *claimed = result;
+    if (!for_retry) return true;
     const struct claimed_task *tasks = claimed->tasks.items;
     struct task task;
     for (size_t i = 0; i < claimed->tasks.count; i++)
         if (task_get(apply, task_id_of(tasks[i].id), &task) && task.state == TASK_CLAIMED &&
             task.token == tasks[i].token && !task_is_overdue(apply, &task))
-            return false;
-    return claimed->tasks.count;
+            return true;
+    return !claimed->tasks.count;
 }
 
 static struct finished finish(struct queue *queue, const struct queue_next_item *item, bool done)
@@ -239,3 +243,20 @@ void queue_unclaim(struct apply *apply, const void *arguments)
     queue_hand_out(&queue);
     queue_save(&queue);
 }
+
+static void undo_claim(void *args, const void *result, uint64_t request)
+{
+    const struct claimed *claimed = result;
+    *(struct queue_unclaim_args *)args =
+        (struct queue_unclaim_args){claimed->queue, claimed->token, claimed->lease, request};
+}
+
+const struct grant_kind queue_grant_kind = {
+    .token = GRANT_AT(claimed, token),
+    .lease = GRANT_AT(claimed, lease),
+    .expires_in_ms = GRANT_AT(claimed, expires),
+    .is_current = claim_is_current,
+    .undo = QUEUE_UNCLAIM_CODE,
+    .undo_args = undo_claim,
+    .without_grant = finished_only,
+};

@@ -6,11 +6,7 @@
 
 void queue_claim(struct apply *apply, const void *args);
 void queue_claim_any(struct apply *apply, const void *args);
-/* Returns whether a successful response contained tasks and all of those claims have since ended. */
-bool queue_claim_is_over(struct apply *apply, const struct operation_result *answer);
-/* Copies a queue.next result without its claimed tasks. Returns NULL unless the request finished tasks. */
-const struct operation_result *queue_finished_only(struct apply *apply,
-                                                   const struct operation_result *result);
+extern const struct grant_kind queue_grant_kind;
 void queue_next(struct apply *apply, const void *args);
 /* Returns the tasks of an undelivered claim, which {queue, token, lease} identifies, to the queue. */
 void queue_unclaim(struct apply *apply, const void *args);
