@@ -47,19 +47,6 @@ static void add_default_detail(struct buffer *text, const struct outcome_facts *
     }
 }
 
-/* These errors have a field `token`, as a grant does, although the token is not the caller's. */
-static bool shows_token_of_holder(const struct problem *problem)
-{
-    static const enum outcome outcomes[] = {
-        OUTCOME_LOCK_HELD,   OUTCOME_DEADLOCK,     OUTCOME_MODE_CONFLICT, OUTCOME_LIMIT_MISMATCH,
-        OUTCOME_PARTLY_HELD, OUTCOME_STALE_TOKEN,  OUTCOME_ELECTION_HELD, OUTCOME_NOT_LEADER,
-        OUTCOME_ONCE_HELD,   OUTCOME_ALREADY_DONE, OUTCOME_MEMBER_ALIVE,  OUTCOME_MEMBER_FENCED};
-    for (size_t i = 0; problem->shape && i < sizeof outcomes / sizeof *outcomes; i++)
-        if (outcomes[i] == problem->outcome)
-            return record_number(problem->shape, problem->facts, "token") != 0;
-    return false;
-}
-
 static void add_detail(struct json *json, const struct problem *problem)
 {
     struct buffer text = {0};
@@ -67,7 +54,6 @@ static void add_detail(struct json *json, const struct problem *problem)
         buffer_add_slice(&text, problem->detail);
     else
         add_default_detail(&text, outcome_facts(problem->outcome));
-    if (shows_token_of_holder(problem)) buffer_add_text(&text, DETAIL_TOKEN_OF_HOLDER);
     json_text_field(json, "detail", buffer_slice(&text));
     buffer_free(&text);
 }
@@ -95,7 +81,7 @@ void problem_json(const struct problem *problem, struct buffer *out)
     json_string_field(&json, "code", facts->code);
     add_detail(&json, problem);
     json_bool_field(&json, "retryable", facts->retryable);
-    if (problem->shape) record_json_members(problem->shape, problem->facts, &json);
+    if (problem->shape) record_json_error_members(problem->shape, problem->facts, &json);
     add_edge_facts(&json, problem);
     json_close(&json, '}');
     buffer_add_byte(out, '\n');

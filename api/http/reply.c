@@ -125,8 +125,9 @@ static void set_result_headers(const struct route *route, const struct call *cal
     if (route->listed) set_first_headers(route, call, reply);
     /* A name has no control characters; it may have spaces, and letters of any language. */
     if (route->cursor) reply->cursor = slice_at(route->cursor, call->response.result);
-    if (route->token) reply->token = number_at(route->token, call->response.result);
-    if (route->lease) reply->lease = number_at(route->lease, call->response.result);
+    bool succeeded = outcome_facts(call->response.outcome)->status < 400; /* See FIELD_OF_HOLDER. */
+    if (route->token && succeeded) reply->token = number_at(route->token, call->response.result);
+    if (route->lease && succeeded) reply->lease = number_at(route->lease, call->response.result);
     if (route->revision) reply->revision = number_at(route->revision, call->response.result);
     reply->has_revision |= route->revision != NULL;
     if (route->expires_in_ms) reply->expires_in_ms = number_at(route->expires_in_ms, call->response.result);

@@ -101,25 +101,12 @@ static void advise_error(enum outcome outcome, struct slice document, struct are
                        "yours ends before you can renew it, stop that work.");
 }
 
-/* The detail may end with a warning about the holder's token, which a tool does not show. */
-static struct slice without_token_note(struct slice document, struct arena *arena)
-{
-    struct slice detail = field_of(document, "detail", arena), ending = SLICE(DETAIL_TOKEN_OF_HOLDER "\"");
-    if (detail.size < ending.size) return document;
-    struct slice tail = slice_skip(detail, detail.size - ending.size);
-    if (!slice_equal(tail, ending)) return document;
-    struct slice before = slice_of(document.data, (size_t)(tail.data - document.data)),
-                 after = slice_skip(document, before.size + ending.size);
-    return arena_printf(arena, "%.*s\"%.*s", SLICE_ARGS(before), SLICE_ARGS(after));
-}
-
 void tool_write_problem(const struct problem *problem, struct json *json)
 {
     struct arena arena = {0};
     struct buffer text = {0}, advice = {0};
     problem_json(problem, &text);
     struct slice document = tool_without_tokens(problem->shape, json_trim(buffer_slice(&text)), true, &arena);
-    document = without_token_note(document, &arena);
     advise_error(problem->outcome, document, &arena, &advice);
     document = tool_fit_object(document, TOOL_BYTES_MIN - TOOL_ADVICE_BYTES, &arena).document;
     write_result(buffer_slice(&advice), document, false, true, json);

@@ -69,9 +69,6 @@ void wording_detail(const struct response *response, char *detail, size_t detail
     bool no_route =
         facts && (facts->outcome == OUTCOME_ROUTE_NOT_FOUND || facts->outcome == OUTCOME_METHOD_NOT_ALLOWED);
     if (no_route) detail[strcspn(detail, ";")] = 0;
-    /* A command does not print the fields of an error. */
-    char *token = strstr(detail, DETAIL_TOKEN_OF_HOLDER);
-    if (token) *token = 0;
 }
 
 static bool has_option(const struct usage *usage, const char *name)

@@ -6,6 +6,7 @@
 #include "api/metrics/figures.h"
 #include "api/metrics/node_view.h"
 #include "base/memory.h"
+#include "coord/grant/former.h"
 #include "coordd/config/config_node.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/process/log.h"
@@ -32,6 +33,7 @@ static bool create_directory(struct sandbox_node *sandbox)
 /* The command rejects the flags for peers, so the node cannot join a cluster. */
 bool sandbox_node_start(struct sandbox_node *sandbox)
 {
+    former_default = ASSUME_DEAD; /* A test that takes a grant away expects the next one immediately. */
     char error[1024];
     if (!*sandbox->directory && !create_directory(sandbox)) return false;
     if (!sandbox->figures) sandbox->figures = figures_new();

@@ -51,6 +51,16 @@ struct held *held_new(struct call *call)
     return held;
 }
 
+struct held *held_dropped(const struct held *held)
+{
+    struct held *copy = memory_new(sizeof *copy);
+    char *args = record_copy(held->undo->args, held->undo_args, &copy->arena, NULL, NULL);
+    *(bool *)(args + held->kind->dropped - 1) = true;
+    copy->undo = held->undo;
+    copy->undo_args = args;
+    return copy;
+}
+
 void held_free(struct held *held)
 {
     if (!held) return;

@@ -27,13 +27,15 @@ struct held {
     uint64_t arrived_ms;        /* when the node received the request */
     uint64_t max_hold_until_ms; /* the earliest time at which max_hold may end the grant, or UINT64_MAX */
     uint64_t reported_until_ms; /* the end of the session that the last keepalive was based on */
-    uint64_t promised_ms;       /* the latest time in any event, or 0 once the holder has closed the stream */
+    uint64_t promised_ms;       /* the latest time in any event */
     struct timer release;       /* in watches->lingering */
     bool dismissed;             /* The holder has been sent `end`, and gets no further keepalive. */
 };
 
 /* The call must have been granted. */
 struct held *held_new(struct call *call);
+/* Returns a copy whose command takes the grant away, so that its holder no longer passes a fence. */
+struct held *held_dropped(const struct held *held);
 void held_free(struct held *held);
 /* Returns true if this event ends the grant. */
 bool held_ends(const struct held *held, const struct event *event);

@@ -353,7 +353,7 @@ void watches_open(struct watches *watches, struct call *call)
 void watches_gone(struct watches *watches, uint64_t number)
 {
     struct watcher *watcher = map_get(&watches->watchers, number);
-    if (watcher && watcher->held) watcher->held->promised_ms = 0;
+    if (watcher && watcher->held) hold_dropped(watches, watcher);
     if (watcher)
         watcher_end(watches, watcher, NULL);
     else

@@ -346,6 +346,8 @@ void hold_seen(struct watches *watches, struct watcher *watcher, const struct ev
 /* Asks the holders to stop. A second call closes their streams. */
 void holds_stop(struct watches *watches);
 /* Makes watches_ended return the lingering grants that are promised until `by_ms` at most. */
+/* Call this before the watcher of a hold stream ends because its connection has closed. */
+void hold_dropped(struct watches *watches, const struct watcher *watcher);
 void holds_end_lingering(struct watches *watches, uint64_t by_ms);
 /* Call this before the watcher is freed. */
 void hold_let_go(struct watches *watches, struct watcher *watcher);

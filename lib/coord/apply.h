@@ -80,7 +80,8 @@ struct apply {
     struct lease_pin *lease_pins;        /* The leases of the running operations (lease/lease_pin.h). */
     struct {
         struct slice lock;     /* The name as the client sent it; empty if there is no fence. */
-        struct slice election; /* The election that issued the token; empty if a lock did. */
+        struct slice election; /* The election that issued the token; empty if none did. */
+        bool passes_no_guard;  /* Neither a lock nor an election issued the token. */
         uint64_t token;
     } fence; /* The request's Coord-Fence header. Its token was current when the entry was applied. */
     /* Access control (access.h). */

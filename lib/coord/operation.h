@@ -86,7 +86,9 @@ struct apply;
 struct txn_args;
 struct event;
 struct event_kind;
+struct fence_kind;
 struct footprint;
+struct former;
 struct grant_kind;
 struct operation_result;
 struct watch_request;
@@ -139,6 +141,9 @@ struct operation {    // NOLINT(clang-analyzer-optin.performance.Padding): order
     /* For a command that can wait: returns true if it would only join a queue in the current state, so
      * that it is not urgent. It must not write. NULL means that this cannot be predicted. */
     bool (*queues)(struct apply *apply, const void *args);
+    /* For a command: returns true if these arguments can start a lease, now or later, so that a leader whose memory is
+     * full rejects it. NULL means that none can. */
+    bool (*starts_lease)(const void *args);
     /* Optional, for a command that frees an object. Returns the session of the waiter that would probably
      * receive the object as a provisional grant (offer.h), or 0. It must not change the rows. */
     uint64_t (*successor)(struct apply *apply, const void *args);
@@ -235,6 +240,10 @@ struct primitive {
     void (*lease_ended)(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
     /* Whether one entry must release all attachments that this primitive has on a lease. Each must be cheap. */
     bool ends_together;
+    /* Whether its attachments stay on a lease that is taken away, until that lease expires (lease/lease_take_away.c). */
+    bool stays_on_taken_lease;
+    /* Called when a former holder (grant/former.h) has been removed because its time or its lease has ended. */
+    void (*former_ended)(struct apply *apply, const struct former *former, enum end_reason reason);
     /* Whether its attachments may still be released after the lease's on_expire actions have run. */
     bool may_end_after_actions;
     /* Called after a batch of leases has ended, so that the primitive can store what it cached between the
@@ -261,13 +270,8 @@ struct primitive {
     uint64_t (*grant_token)(struct apply *apply, struct slice tag);
     /* Whether an attachment is a waiting request or its remembered place in a queue. May be NULL. */
     bool (*is_wait)(struct slice tag);
-    /* Whether `token` is a current fencing token of the object `name`. It must not write. NULL means that
-     * Coord-Fence cannot name the objects of this primitive. */
-    bool (*token_is_current)(struct apply *apply, struct slice name, uint64_t token);
-    /* The prefix that selects this primitive in Coord-Fence, such as "election/". Exactly one primitive with
-     * `token_is_current` has no prefix, and receives the whole name if no other one accepts the token. */
-    const char *fence_prefix;
-    const char *fence_parent; /* The path of those objects without the name, such as "/elections/". */
+    /* The grants that a fence can name (txn/fence.h), terminated by a kind without a prefix. May be NULL. */
+    const struct fence_kind *fences;
     /* The kinds of events that the primitive emits (event.h). Their codes are permanent. */
     const struct event_kind *events;
     size_t event_count;

@@ -162,8 +162,4 @@ const struct outcome_facts *outcome_facts(enum outcome outcome);
 /* Returns the outcome with that code, or NULL if there is none. */
 const struct outcome_facts *outcome_by_code(const char *code);
 
-/* Ends the detail of an error that shows the fencing token of a holder. It is added only when the response is
- * written, so replicas never store it. */
-#define DETAIL_TOKEN_OF_HOLDER ". The token in this error belongs to the latest holder; do not use it"
-
 #endif

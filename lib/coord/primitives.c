@@ -1,5 +1,6 @@
 /* The primitives of this build: one line each. */
 #include "coord/history/history.h"
+#include "coord/grant/former.h"
 #include "coord/operation.h"
 #include "coord/access/auth.h"
 #include "coord/access/etcd_users.h"
@@ -23,18 +24,33 @@
 #include "coord/grant/wait.h"
 
 const struct primitive *const primitives[] = {
-    &wait_primitive,      &lease_primitive,
-    &lock_primitive,      &cluster_primitive,
-    &election_primitive,  &kv_primitive,
-    &txn_primitive,       &watch_primitive,
-    &queue_primitive,     &schedule_primitive,
-    &group_primitive,     &journal_primitive,
-    &auth_primitive,      &blocked_request_primitive,
-    &once_primitive,      &counter_primitive,
-    &latch_primitive,     &barrier_primitive,
-    &limit_primitive,     &breaker_primitive,
-    &commit_primitive,    &issuer_primitive,
-    &summary_primitive,   &history_primitive,
-    &usage_primitive,     &znode_primitive,
-    &etcd_auth_primitive, NULL,
+    &wait_primitive,
+    &lease_primitive,
+    &lock_primitive,
+    &cluster_primitive,
+    &election_primitive,
+    &kv_primitive,
+    &txn_primitive,
+    &watch_primitive,
+    &queue_primitive,
+    &schedule_primitive,
+    &group_primitive,
+    &journal_primitive,
+    &auth_primitive,
+    &blocked_request_primitive,
+    &once_primitive,
+    &counter_primitive,
+    &latch_primitive,
+    &barrier_primitive,
+    &limit_primitive,
+    &breaker_primitive,
+    &commit_primitive,
+    &issuer_primitive,
+    &summary_primitive,
+    &history_primitive,
+    &usage_primitive,
+    &znode_primitive,
+    &etcd_auth_primitive,
+    &former_primitive,
+    NULL,
 };

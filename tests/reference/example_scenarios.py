@@ -27,7 +27,7 @@ def locks(api):
         api.until("lock.get", lambda lock: lock["waiters"], name="deploy")
         api.show("summary.get")
         api.show("lock.transfer", name="deploy", token=token, to="worker-2")
-    api.show("lock.break", name="deploy", reason="the worker hangs")
+    api.show("lock.break", name="deploy", reason="the host is down", assume_dead=True)
     api.show("lock.release", name="deploy", token=api.call("lock.acquire", name="deploy", ttl=TTL)["token"])
     grant = api.show("lock.acquire_many", names=["account-1", "account-2"], ttl=TTL, owner="worker-1")
     api.show("lock.release_many", lease=grant["lease"], token=grant["token"])
@@ -46,7 +46,7 @@ def elections(api):
     with api.waiting("election.campaign", name="scheduler", candidate="host-2", ttl=TTL, wait=TTL):
         api.until("election.get", lambda election: election["candidates"], name="scheduler")
         api.show("election.transfer", name="scheduler", token=token, to="host-2")
-    api.show("election.break", name="scheduler", reason="the leader hangs")
+    api.show("election.break", name="scheduler", reason="the host is down", assume_dead=True)
     token = api.call("election.campaign", name="scheduler", candidate="host-1", ttl=TTL)["token"]
     api.show("election.resign", name="scheduler", token=token)
 
@@ -234,7 +234,7 @@ def znodes(api):
 
 def status(api):
     api.call("lock.acquire", name="deploy", ttl=TTL)
-    api.call("lock.break", name="deploy", reason="the worker hangs")
+    api.call("lock.break", name="deploy", reason="the host is down", assume_dead=True)
     api.show("journal.list", limit=1)
     api.show("history.put", keep="1h")
     api.show("history.get")

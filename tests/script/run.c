@@ -6,11 +6,14 @@
  * "cancel INDEX REASON", "pulse" (as long as there is deferred work), "due" (as long as a time has come),
  * "session NODE" (and its lease becomes the origin of what follows), "origin none", "time +5s", "term N",
  * "attempt KEY N OPERATION ..." (with that Idempotency-Key and Coord-Attempt; 0 omits the number),
+ * "assume_dead" (that argument defaults to true from here on, as in the sandbox),
  * "level N" (the cluster's; the newest at first), "count" (rows but for the history's), "events [AFTER]" (of
  * the entries after that one, else of the last command's entry). Every command goes through its binary form,
  * and every invariant is checked after it. With REWRITE=1 the file is written anew with what came out: read
  * it critically. */
 #include "coord/coord.h"
+#include "coord/grant/former.h"
+#include "coord/grant/grant.h"
 #include "coord/operation_errors.h"
 #include "coord/event.h"
 #include "coord/store/key.h"
@@ -43,7 +46,7 @@ static uint64_t remaining(void *context, uint64_t lease)
     struct apply apply;
     struct lease_row row;
     apply_begin(&apply, script->rows, &script->arena, script->index, script->term, script->time_ms);
-    return lease_get(&apply, lease, &row) ? row.ttl_ms : 0;
+    return lease_get_running(&apply, lease, &row) ? row.ttl_ms : 0;
 }
 
 static void print_answer(struct script *script, const struct answer *answer)
@@ -71,6 +74,23 @@ static void check_outcome(struct script *script, const struct operation *operati
     if (operation && operation->may && !operation_can_respond(operation, answer->outcome))
         buffer_printf(&script->out, "THE OUTCOMES OF %s LACK %s\n", operation->name,
                       outcome_facts(answer->outcome)->code);
+}
+
+/* A full leader relies on what an operation declares. */
+static void check_lease_declared(struct script *script, const struct operation_item *item,
+                                 const struct apply *apply)
+{
+    const struct grant_kind *kind = item->operation->grant;
+    for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next) {
+        if (answer->to_index != apply->index || !answer->shape || answer->shape != item->operation->result ||
+            (item->operation->effect == EFFECT_ENDS && !kind))
+            continue;
+        bool started =
+            record_number(answer->shape, answer->data, "lease") >> LEASE_ENTRY_BITS == apply->index ||
+            (kind && grant_number(answer->data, kind->max_hold_left_ms) >> LEASE_ENTRY_BITS == apply->index);
+        if (started && item->operation->may && !grant_starts_lease(item->operation, item->args))
+            buffer_printf(&script->out, "%s DOES NOT DECLARE ITS LEASE\n", item->operation->name);
+    }
 }
 
 static void print_effects(struct script *script, const struct operation *operation, const struct apply *apply)
@@ -132,6 +152,7 @@ static struct apply run_command(struct script *script, const struct operation *o
     begin(script, &apply);
     coord_apply(&apply, &command);
     if (print) print_effects(script, item.operation, &apply);
+    check_lease_declared(script, &item, &apply);
     check(script);
     return apply;
 }
@@ -144,7 +165,7 @@ static void run_renewal(struct script *script, const struct operation *operation
     operation->renews(&apply, args);
     if (!apply.answers.first) {
         for (size_t i = 0; i < apply.renewal_count; i++)
-            apply.renewals[i].renewed = lease_get(&apply, apply.renewals[i].lease, &row);
+            apply.renewals[i].renewed = lease_get_running(&apply, apply.renewals[i].lease, &row);
         operation->renewed(&apply, args, apply.renewals, apply.renewal_count);
     }
     print_effects(script, operation, &apply);
@@ -190,7 +211,7 @@ static void run_expire(struct script *script, struct slice line)
         struct lease_expire_item *item = &items[args.items.count++];
         begin(script, &apply);
         item->lease = lease_from_text(word);
-        lease_get(&apply, item->lease, &row);
+        lease_get_running(&apply, item->lease, &row);
         item->generation = row.generation ? row.generation : 1;
     }
     run_command(script, operation_lease_expire, &args, true);
@@ -271,6 +292,8 @@ static void run(struct script *script, struct slice line)
         script->term = number(words_take(&line));
     else if (slice_is(name, "level"))
         level_begin(script->rows, number(words_take(&line)));
+    else if (slice_is(name, "assume_dead"))
+        former_default = ASSUME_DEAD;
     else if (slice_is(name, "count"))
         print_count(script);
     else if (slice_is(name, "events")) {

@@ -108,6 +108,8 @@ enum field_flag {
     /* On a number NAME, and on a hidden, droppable BOOL default_NAME that becomes true if the request omits that
      * argument. RECORD_CANONICAL omits the BOOL, so that a retry is the same request in every version. */
     FIELD_DEFAULTED = 262144,
+    /* A token or a lease that is null in an error, because a careless client would use it as its own. */
+    FIELD_OF_HOLDER = 1048576,
     FIELD_ON_REQUEST = 8192, /* LIST in a result: it is omitted from JSON if it is empty */
     FIELD_EITHER = 1024,     /* NAME: exactly one of the fields with this flag must be set */
     FIELD_SIGNED = 512       /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
@@ -217,6 +219,8 @@ bool record_decode(const struct record *record, void *data, struct slice from, s
 bool record_numbers(struct slice from, const uint8_t *fields, uint64_t *numbers, size_t count);
 /* Writes the fields without the enclosing braces, so that the caller can add more. */
 void record_json_members(const struct record *record, const void *data, struct json *json);
+/* The same for the details of an error. */
+void record_json_error_members(const struct record *record, const void *data, struct json *json);
 void record_json(const struct record *record, const void *data, struct json *json);
 
 /* record_copy makes a deep copy in the arena. For each FIELD_REMAINING, it calls `remaining` to get the

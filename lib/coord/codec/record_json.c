@@ -44,10 +44,14 @@ static void json_result(const struct operation_result *result, struct json *json
     json_uint_field(json, "status", (uint64_t)facts->status);
     json_string_field(json, "code", facts->code);
     json_key(json, "result");
-    if (result->shape)
-        record_json(result->shape, result->data, json);
-    else
+    if (result->shape) {
+        json_open(json, '{');
+        (facts->status < 400 ? record_json_members : record_json_error_members)(result->shape, result->data,
+                                                                                json);
+        json_close(json, '}');
+    } else {
         json_write_null(json);
+    }
     if (result->detail.size) json_text_field(json, "detail", result->detail);
     json_close(json, '}');
 }
@@ -114,13 +118,16 @@ static bool is_omitted(const struct field *field, const void *data)
     return field->flags & FIELD_ON_REQUEST ? !list_at(field, data).count : !slice_at(field, data).size;
 }
 
-void record_json_members(const struct record *record, const void *data, struct json *json)
+/* The fields with one of the flags in `concealed` are null. */
+static void json_members(const struct record *record, const void *data, uint32_t concealed, struct json *json)
 {
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
         if (is_omitted(field, data)) continue;
         json_key(json, field->name);
-        if (is_number(field))
+        if (field->flags & concealed)
+            json_write_null(json);
+        else if (is_number(field))
             json_number(field, number_at(field, data), json);
         else if (field->type == FIELD_BOOL)
             json_bool(json, bool_at(field, data));
@@ -133,6 +140,16 @@ void record_json_members(const struct record *record, const void *data, struct j
         else
             json_bytes(field, slice_at(field, data), json);
     }
+}
+
+void record_json_members(const struct record *record, const void *data, struct json *json)
+{
+    json_members(record, data, 0, json);
+}
+
+void record_json_error_members(const struct record *record, const void *data, struct json *json)
+{
+    json_members(record, data, FIELD_OF_HOLDER, json);
 }
 
 void record_json(const struct record *record, const void *data, struct json *json)

@@ -34,6 +34,14 @@ struct operation_item grant_undo(struct arena *arena, const struct operation *op
     return (struct operation_item){undo, args};
 }
 
+bool grant_starts_lease(const struct operation *operation, const void *args)
+{
+    const struct operation_item *part;
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+        if (grant_starts_lease(part->operation, part->args)) return true;
+    return operation->starts_lease && operation->starts_lease(args);
+}
+
 /* Without an undo, only a response that creates something is a grant. The others report an existing one. */
 static bool is_grant(const struct operation_result *result)
 {

@@ -16,6 +16,8 @@ struct grant_kind {
     /* Fills in the zeroed arguments of that command. `request` is the entry whose client never received the grant,
      * or 0 if it did. */
     void (*undo_args)(void *args, const void *result, uint64_t request);
+    /* For a grant that a stream can hold: the boolean in those arguments that takes it away instead of ending it. */
+    uint16_t dropped;
     /* Returns a copy of the result with only what stays done after a rollback, or NULL if nothing does. May be NULL. */
     const struct operation_result *(*without_grant)(struct apply *apply,
                                                     const struct operation_result *result);
@@ -37,6 +39,9 @@ bool grant_may_need_undo(const struct operation *operation);
 /* Returns the command that rolls back the grant in `result`. `request` is as for undo_args. */
 struct operation_item grant_undo(struct arena *arena, const struct operation *operation, const void *result,
                                  uint64_t request);
+
+/* Whether the command, or one that is nested in it, can start a lease. */
+bool grant_starts_lease(const struct operation *operation, const void *args);
 
 /* Calls `visit` for each grant in a result, including those of a transaction, until it returns true. Returns whether
  * it did. */

@@ -5,7 +5,7 @@
  * session lease. Operation codes: 1 to 19.
  *
  * Invariants: 1. an attachment's lease has a row, except as in lease_orphan.h. 2. a LEASE_OWN or LEASE_DELAY
- * lease has an attachment. 3. a session row's lease exists and is a LEASE_SESSION. 4. where there is a count of
+ * lease has an attachment, and so has one that was taken away. 3. a session row's lease exists and is a LEASE_SESSION. 4. where there is a count of
  * attachments, it is right.
  */
 #include "coord/lease/lease.h"
@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "coord/access/etcd_rights.h"
 #include "coord/budget.h"
+#include "coord/grant/former.h"
 #include "coord/lease/lease_alias.h"
 #include "coord/lease/lease_dormant.h"
 #include "coord/lease/lease_orphan.h"
@@ -37,6 +38,7 @@ static const struct field row_fields[] = {
     FIELD(12, UINT, lease_row, divided, "divided", .level = 6),
     LEASE_ALIAS_FIELD(13, lease_row, alias),
     FIELD(14, UINT, lease_row, dormant_ms, "dormant_ms", .level = 10),
+    FIELD(15, UINT, lease_row, taken, "taken", .level = FORMER_LEVEL),
 };
 static const struct record row_record = RECORD("lease_row", lease_row, row_fields);
 const struct record *const lease_row_record = &row_record;
@@ -82,6 +84,11 @@ static void tell(struct apply *apply, enum lease_event kind, const struct lease_
     *told = (struct told){row->id, row->ttl_ms, reason, row->owner};
     event_add(apply, &lease_primitive, (uint8_t)kind,
               arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->id), told, 0);
+}
+
+void lease_emit_ended(struct apply *apply, const struct lease_row *row, enum end_reason reason)
+{
+    tell(apply, LEASE_ENDED, row, reason);
 }
 
 /* --- rows --- */
@@ -159,6 +166,11 @@ bool lease_is_own(struct apply *apply, uint64_t lease)
 
 bool lease_get(struct apply *apply, uint64_t lease, struct lease_row *row)
 {
+    return lease_get_stored(apply, lease, row) && !row->ending && !row->taken;
+}
+
+bool lease_get_running(struct apply *apply, uint64_t lease, struct lease_row *row)
+{
     return lease_get_stored(apply, lease, row) && !row->ending;
 }
 
@@ -168,23 +180,34 @@ bool lease_was_made_for(struct apply *apply, uint64_t lease, uint64_t request)
     return request <= lease >> LEASE_ENTRY_BITS && lease_get(apply, lease, &row) && row.kind == LEASE_OWN;
 }
 
+static void restart(struct apply *apply, struct lease_row *row)
+{
+    if (row->dormant_ms) lease_dormant_remove(apply, row);
+    row->generation = apply->index;
+    row->left_ms = 0;
+    put_row(apply, row);
+}
+
 bool lease_touch(struct apply *apply, uint64_t lease)
 {
     struct lease_row row;
     CHECK(lease_get_stored(apply, lease, &row));
-    if (row.ending) return false;
-    if (row.dormant_ms) lease_dormant_remove(apply, &row);
-    row.generation = apply->index;
-    row.left_ms = 0;
-    put_row(apply, &row);
+    if (row.ending || row.taken) return false;
+    restart(apply, &row);
     return true;
+}
+
+void lease_heard(struct apply *apply, uint64_t lease)
+{
+    struct lease_row row;
+    if (lease_get_running(apply, lease, &row)) restart(apply, &row);
 }
 
 void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
 {
     struct lease_row row;
     struct key key = key_numbered(KEY_LEASE, lease);
-    CHECK(left_ms && lease_get(apply, lease, &row));
+    CHECK(left_ms && lease_get_running(apply, lease, &row));
     if (row.dormant_ms) return;
     row.left_ms = left_ms;
     row_put(apply, key_slice(&key), &row_record, &row);
@@ -221,6 +244,12 @@ static bool first_attachment(struct apply *apply, uint64_t lease, struct slice *
         return false;
     *key = arena_copy(apply->arena, *key);
     return true;
+}
+
+bool lease_has_attachments(struct apply *apply, uint64_t lease)
+{
+    struct slice key;
+    return first_attachment(apply, lease, &key);
 }
 
 /* --- how much is attached to a lease --- */
@@ -260,9 +289,9 @@ void lease_end_all(struct apply *apply, const uint64_t *leases, size_t count, en
 {
     struct lease_row *rows = arena_alloc(apply->arena, count * sizeof *rows);
     for (size_t i = 0; i < count; i++) {
-        CHECK(lease_get(apply, leases[i], &rows[i]));
+        CHECK(lease_get_running(apply, leases[i], &rows[i]));
         delete_row(apply, &rows[i]);
-        tell(apply, LEASE_ENDED, &rows[i], reason);
+        if (!rows[i].taken) tell(apply, LEASE_ENDED, &rows[i], reason);
     }
     lease_release_attachments(apply, rows, count, reason);
 }
@@ -284,10 +313,19 @@ bool lease_end_if_unused(struct apply *apply, uint64_t lease)
 {
     struct lease_row row;
     struct slice left;
-    bool ends = lease_get(apply, lease, &row) && (row.kind == LEASE_OWN || row.kind == LEASE_DELAY) &&
-                !first_attachment(apply, lease, &left) && !lease_pin_postpones_end(apply, lease);
-    if (ends) delete_row(apply, &row);
-    return ends;
+    if (!lease_get_running(apply, lease, &row) ||
+        (row.kind != LEASE_OWN && row.kind != LEASE_DELAY && !row.taken))
+        return false;
+    if (first_attachment(apply, lease, &left)) {
+        bool has_only_formers = row.kind == LEASE_OWN && left.data[ATTACHMENT_HEAD - 1] == FORMER_CODE;
+        if (has_only_formers && !lease_pin_postpones_end(apply, lease))
+            lease_mark_taken(apply, lease, END_REVOKED);
+        return false;
+    }
+    if (lease_pin_postpones_end(apply, lease)) return false;
+    delete_row(apply, &row);
+    if (row.alias) lease_alias_release(apply, row.alias);
+    return true;
 }
 
 /* When its lease has just ended, the row and the attachment are gone already. */
@@ -396,7 +434,8 @@ void lease_check(struct rows *rows, struct arena *arena)
     for (uint64_t last = 0; lease_next(rows, arena, last, &row); last = row.id) {
         CHECK(row.ttl_ms > 0 && row.left_ms <= row.ttl_ms && row.kind >= LEASE_NAMED &&
               row.kind <= LEASE_ZNODES);
-        if (row.kind == LEASE_OWN || row.kind == LEASE_DELAY) CHECK(first_attachment(&apply, row.id, &key));
+        if (row.kind == LEASE_OWN || row.kind == LEASE_DELAY || row.taken)
+            CHECK(first_attachment(&apply, row.id, &key));
     }
     check_attachments(&apply);
     check_counts(&apply);

@@ -43,6 +43,7 @@ struct lease_row {
     uint64_t alias;   /* See lease_alias.h; 0 if it has none. */
     uint64_t
         dormant_ms; /* The lease time from which left_ms counts if the lease is dormant (step 10), or 0. */
+    uint64_t taken; /* An enum end_reason if the lease was taken away (lease_take_away.c), or 0. */
 };
 struct key lease_row_key(const struct lease_row *row);
 
@@ -60,11 +61,15 @@ bool lease_belongs(struct apply *apply, uint64_t lease);
 bool lease_is_own(struct apply *apply, uint64_t lease);
 bool lease_get(struct apply *apply, uint64_t lease,
                struct lease_row *row); /* Returns false if the lease has ended or never existed. */
+/* Like lease_get, but also finds a lease that was taken away. The lease clock times exactly these leases. */
+bool lease_get_running(struct apply *apply, uint64_t lease, struct lease_row *row);
 /* Whether the lease was created only for the grant to that request. Other clients can then know of it only
  * through that request's client. */
 bool lease_was_made_for(struct apply *apply, uint64_t lease, uint64_t request);
 /* Records a logged command of the lease's owner: the generation increases and the TTL restarts. Returns false if the lease has ended. */
 bool lease_touch(struct apply *apply, uint64_t lease);
+/* The same for a renewal that is in flight, which may have begun before the lease was taken away. */
+void lease_heard(struct apply *apply, uint64_t lease);
 /* Stores the remaining time of a lease that has not been renewed for a while (step 7). */
 void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms);
 void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t timer);
@@ -84,10 +89,13 @@ void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct
 bool lease_has_capacity(struct apply *apply, uint64_t lease);
 /* Removes the attachment. A LEASE_OWN or LEASE_DELAY lease ends silently with its last attachment. */
 void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag);
-/* Ends such a lease if it has neither an attachment nor a pin (lease_pin.h), and returns whether it did. */
+/* Ends such a lease, or one that was taken away, if it has neither an attachment nor a pin (lease_pin.h), and returns
+ * whether it did. A LEASE_OWN lease that has only former holders left is taken away. */
 bool lease_end_if_unused(struct apply *apply, uint64_t lease);
 
-/* Iterates over all leases in ID order. `from` is the previous ID, or 0 at first. Returns false at the end. */
+bool lease_has_attachments(struct apply *apply, uint64_t lease);
+
+/* Iterates over the running leases in ID order. `from` is the previous ID, or 0 at first. Returns false at the end. */
 bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row);
 /* The same without the dormant leases. */
 bool lease_next_awake(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row);
@@ -136,12 +144,30 @@ extern const struct event_kind lease_events[LEASE_EVENTS];
 extern const struct record *const lease_row_record;
 /* Like lease_get, but also finds a lease that is ending. */
 bool lease_get_stored(struct apply *apply, uint64_t lease, struct lease_row *row);
+/* Whether the lease has ended for its clients but still has a row, also because it was taken away. */
 bool lease_is_ending(struct apply *apply, uint64_t lease);
 /* Calls the hooks for the attachments of leases whose rows have just been deleted. */
 void lease_release_attachments(struct apply *apply, struct lease_row *leases, size_t count,
                                enum end_reason reason);
 void lease_end_deferred(struct apply *apply, struct slice tag);
 void lease_check_ending(struct apply *apply);
+
+/* Finds the lease's first attachment whose primitive has this code or a higher one. */
+bool lease_attachment_from(struct apply *apply, uint64_t lease, uint8_t code, struct slice *key);
+/* Whether the entry should leave further attachments to deferred work. */
+bool lease_budget_is_spent(const struct apply *apply);
+/* Calls the leases_ended hooks. */
+void lease_end_batch(struct apply *apply);
+/* Emits LEASE_ENDED if the lease has events (lease.c). */
+void lease_emit_ended(struct apply *apply, const struct lease_row *row, enum end_reason reason);
+
+/* --- lease_take_away.c --- */
+/* Ends a lease for its clients, and leaves its attachments in place. It has no effect on a lease that has ended. */
+void lease_mark_taken(struct apply *apply, uint64_t lease, enum end_reason reason);
+/* Calls the lease_ended hooks for a lease that is marked. Returns whether anything still waits for its expiry. */
+bool lease_release_taken(struct apply *apply, uint64_t lease);
+bool lease_is_taken(struct apply *apply, uint64_t lease);
+void lease_take_away_deferred(struct apply *apply, struct slice tag);
 
 /* --- lease_expiry_actions.c --- */
 struct lease_done { /* The data of a LEASE_ON_EXPIRE event. */
@@ -192,7 +218,8 @@ struct lease_id_args {
     /* For lease.get: the code of a primitive whose attachments are all returned in `tags`, or 0. Only the
      * etcd API sets it. */
     uint64_t tags_of;
-    bool by_alias; /* See lease_alias.h. */
+    bool by_alias;        /* See lease_alias.h. */
+    uint64_t assume_dead; /* For lease.revoke. */
 };
 /* Loads a lease that a client named. If clients cannot use it, responds with an error and returns false. */
 bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row);

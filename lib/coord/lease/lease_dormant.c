@@ -152,7 +152,7 @@ void lease_dormant_apply(struct apply *apply, const void *arguments)
     set_number(apply->rows, PART_TIME, time_ms);
     for (size_t i = 0; i < args->items.count; i++) {
         struct lease_row row;
-        if (!lease_get(apply, items[i].lease, &row) || !lease_can_be_dormant(&row)) continue;
+        if (!lease_get_running(apply, items[i].lease, &row) || !lease_can_be_dormant(&row)) continue;
         if (row.generation == items[i].generation) make_dormant(apply, &row, time_ms, items[i].left_ms);
     }
 }

@@ -27,11 +27,10 @@ bool lease_get_stored(struct apply *apply, uint64_t lease, struct lease_row *row
 bool lease_is_ending(struct apply *apply, uint64_t lease)
 {
     struct lease_row row;
-    return lease_get_stored(apply, lease, &row) && row.ending;
+    return lease_get_stored(apply, lease, &row) && (row.ending || row.taken);
 }
 
-/* Finds the lease's first attachment whose primitive has this code or a higher one. */
-static bool attachment_from(struct apply *apply, uint64_t lease, uint8_t code, struct slice *key)
+bool lease_attachment_from(struct apply *apply, uint64_t lease, uint8_t code, struct slice *key)
 {
     struct key from = key_numbered(KEY_ATTACHMENT, lease);
     struct slice value, head = key_slice(&from);
@@ -40,7 +39,7 @@ static bool attachment_from(struct apply *apply, uint64_t lease, uint8_t code, s
 }
 
 /* A transaction stays atomic: above MOVED_REJECT it is rolled back, including the lease's end. */
-static bool budget_is_spent(const struct apply *apply)
+bool lease_budget_is_spent(const struct apply *apply)
 {
     return budget_moved_over(apply, apply->in_txn ? MOVED_REJECT : MOVED_DEFER);
 }
@@ -62,11 +61,11 @@ static bool release(struct apply *apply, struct lease_row *lease, enum end_reaso
     const struct primitive *previous = NULL;
     bool has_actions = false, complete = true;
     uint8_t from = 0;
-    for (struct slice key; attachment_from(apply, lease->id, from, &key);) {
+    for (struct slice key; lease_attachment_from(apply, lease->id, from, &key);) {
         key = arena_copy(apply->arena, key);
         const struct primitive *primitive = primitive_by_code(key.data[ATTACHMENT_HEAD - 1]);
         CHECK(primitive && primitive->lease_ended);
-        if (budget_is_spent(apply) && may_pause_before(lease, primitive, previous)) {
+        if (lease_budget_is_spent(apply) && may_pause_before(lease, primitive, previous)) {
             if (primitive == previous) lease->divided = primitive->code;
             if (!has_actions) return false;
             if (primitive->may_end_after_actions) {
@@ -93,7 +92,7 @@ static void continue_later(struct apply *apply, struct lease_row *lease, enum en
     work_defer(apply, lease_primitive.code, slice_skip(key_slice(&key), 1));
 }
 
-static void end_batch(struct apply *apply)
+void lease_end_batch(struct apply *apply)
 {
     for (size_t p = 0; primitives[p]; p++)
         if (primitives[p]->leases_ended) primitives[p]->leases_ended(apply);
@@ -104,7 +103,7 @@ void lease_release_attachments(struct apply *apply, struct lease_row *leases, si
 {
     for (size_t i = 0; i < count; i++)
         if (!release(apply, &leases[i], reason)) continue_later(apply, &leases[i], reason);
-    end_batch(apply);
+    lease_end_batch(apply);
 }
 
 void lease_end_deferred(struct apply *apply, struct slice tag)
@@ -116,7 +115,7 @@ void lease_end_deferred(struct apply *apply, struct slice tag)
         row_delete(apply, key_slice(&key));
     else
         continue_later(apply, &lease, (enum end_reason)lease.ending);
-    end_batch(apply);
+    lease_end_batch(apply);
     lease_expiry_actions_run(apply);
 }
 

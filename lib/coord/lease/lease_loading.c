@@ -18,7 +18,7 @@ enum {
 static bool read_row(const struct lease_clock *clock, uint64_t lease, struct lease_row *row)
 {
     struct arena arena = {0};
-    bool found = lease_get(&(struct apply){.rows = clock->rows, .arena = &arena}, lease, row);
+    bool found = lease_get_running(&(struct apply){.rows = clock->rows, .arena = &arena}, lease, row);
     arena_free(&arena);
     return found;
 }

@@ -44,8 +44,8 @@ static const struct field barrier_fields[] = {
     SIMPLE_NAME(1, "Name of the barrier."),
     FIELD(2, UINT, barrier, parties, "parties",
           .about = "Number of parties that must arrive before the barrier opens."),
-    FIELD(3, UINT, barrier, token, "token", .flags = FIELD_NULL,
-          .about = "Fencing token of the latest round; null before the first round."),
+    FIELD(3, UINT, barrier, token, "token", .flags = FIELD_NULL | FIELD_OF_HOLDER,
+          .about = "Fencing token of the latest round; null before the first round, and in an error."),
     FIELD(4, UINT, barrier, ended, "ended", .flags = FIELD_NULL,
           .about = "Token of the latest round that all parties have left; null if there is none."),
     FIELD(5, UINT, barrier, broken, "broken", .flags = FIELD_NULL,
@@ -178,6 +178,12 @@ static const struct field enter_fields[] = {
 };
 static const struct record enter_record = RECORD("barrier_enter", barrier_args, enter_fields);
 
+static bool starts_lease(const void *arguments)
+{
+    const struct barrier_args *args = arguments;
+    return !args->lease;
+}
+
 static const struct grant_kind party_grant = {.token = GRANT_AT(barrier, token),
                                               .lease = GRANT_AT(barrier, lease),
                                               .expires_in_ms = GRANT_AT(barrier, expires_in_ms)};
@@ -289,7 +295,8 @@ static const struct operation operations[4] = {
     [OP_ENTER] = SIMPLE_COMMAND(
         300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
         .flags = OPERATION_GROWS | OPERATION_WAITS, .effect = EFFECT_STARTS, .args = &enter_record,
-        .apply = enter, .grant = &party_grant, .about = "Waits until all parties have arrived at a barrier.",
+        .apply = enter, .starts_lease = starts_lease, .grant = &party_grant,
+        .about = "Waits until all parties have arrived at a barrier.",
         .description =
             "All parties of a round receive the same fencing token. Renew the lease until you leave, because "
             "the barrier breaks if it ends. Entering again with the same `id` leaves the previous round, and "

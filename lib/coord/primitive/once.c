@@ -10,10 +10,12 @@
 #include "base/check.h"
 #include "coord/access/access.h"
 #include "coord/grant/blocked_request.h"
+#include "coord/grant/former.h"
 #include "coord/grant/grant.h"
 #include "coord/lease/lease.h"
 #include "coord/level.h"
 #include "coord/object/simple_object.h"
+#include "coord/txn/fence.h"
 #include "coord/wall_time.h"
 #include "coord/object/storage_quota.h"
 #include "coord/background/due.h"
@@ -34,6 +36,7 @@ struct once {
     uint64_t state, token, lease, expires_in_ms, since_ms, ended_ms, reopens_ms, window_ms;
     /* Both ends are wall-clock times. `period_timer_ms` equals `period_end_ms` while the timer is set. */
     uint64_t period_ms, period_end_ms, period_timer_ms;
+    uint64_t former_wait; /* The `wait` of the latest run if that was taken away (grant/former.h), or 0. */
     struct slice owner, by, result;
     bool at_most_once;
 };
@@ -43,11 +46,10 @@ static const struct field once_fields[] = {
           .about =
               "`open` if a client may begin the work, `running` while a client does it, and `done` after "
               "completion. `lost` means that the lease of `at_most_once` work ended before completion."),
-    FIELD(3, UINT, once, token, "token", .flags = FIELD_NULL,
-          .about = "Fencing token of the current or latest run. In an error, it belongs to the client that "
-                   "began that run, so do not use it."),
-    FIELD(4, LEASE, once, lease, "lease",
-          .about = "Lease that the worker must renew; null if the work is not running."),
+    FIELD(3, UINT, once, token, "token", .flags = FIELD_NULL | FIELD_OF_HOLDER,
+          .about = "Fencing token of the current or latest run; null in an error."),
+    FIELD(4, LEASE, once, lease, "lease", .flags = FIELD_NULL | FIELD_OF_HOLDER,
+          .about = "Lease that the worker must renew; null if the work is not running, and in an error."),
     FIELD(5, TEXT, once, owner, "owner", .about = "The `owner` of the current or latest run."),
     FIELD(6, TIME, once, since_ms, "since", .about = "Time at which the current or latest run began."),
     FIELD(7, TIME, once, ended_ms, "ended",
@@ -71,14 +73,16 @@ static const struct field once_fields[] = {
           .about = "The `period` of the latest run in milliseconds; 0 if it had none."),
     FIELD(16, UINT, once, period_end_ms, "period_end", .level = 5, .flags = FIELD_HIDDEN),
     FIELD(17, UINT, once, period_timer_ms, "period_timer", .level = 5, .flags = FIELD_HIDDEN),
+    NEXT_GRANT_FIELD(18, once, former_wait),
 };
 enum { EVENT_FIELDS = 13 /* Events omit `expires_in_ms` and the fields after it. */ };
 static const struct record once_record = RECORD("once", once, once_fields),
                            event_record = {"once_event", sizeof(struct once), once_fields, EVENT_FIELDS};
 
-static bool is_open(const void *once)
+static bool is_idle(const void *object)
 {
-    return ((const struct once *)once)->state == ONCE_OPEN;
+    const struct once *once = object;
+    return once->state == ONCE_OPEN && !once->former_wait;
 }
 
 /* Shows the end of the period as `reopens`, which is an entry time. The conversion changes when the wall
@@ -102,7 +106,7 @@ static void preview(struct apply *apply, void *object)
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_BEGIN };
 
-SIMPLE_KEPT(KEY_ONCE, KEY_ONCE_KEPT, ONCE_KEPT_MAX, is_open);
+SIMPLE_KEPT(KEY_ONCE, KEY_ONCE_KEPT, ONCE_KEPT_MAX, is_idle);
 SIMPLE_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept, .refresh = refresh,
             .preview = preview);
 static const struct operation operations[6];
@@ -167,6 +171,12 @@ static const struct field begin_fields[] = {
 };
 static const struct record begin_record = RECORD("once_begin", begin_args, begin_fields);
 
+static bool starts_lease(const void *arguments)
+{
+    const struct begin_args *args = arguments;
+    return !args->lease;
+}
+
 static void grant(struct apply *apply, struct once *once, const struct begin_args *args)
 {
     uint64_t lease = object_lease_for(apply, args->lease, args->ttl_ms, args->owner);
@@ -205,7 +215,7 @@ static void begin(struct apply *apply, const void *arguments)
     if (once.period_timer_ms && args.arrived_ms >= once.period_timer_ms) reopen(apply, &once);
     if (once.state >= ONCE_DONE)
         simple_answer(apply, &kind, OUTCOME_ALREADY_DONE, &once);
-    else if (once.state == ONCE_RUNNING || once.token == apply->index)
+    else if (once.state == ONCE_RUNNING || once.former_wait || once.token == apply->index)
         simple_wait_or_reject(apply, &kind, &operations[OP_BEGIN], &args, OUTCOME_ONCE_HELD, &once);
     else
         grant(apply, &once, &args);
@@ -239,6 +249,26 @@ static const struct field end_fields[] = {
 static const struct record complete_record = RECORD("once_complete", end_args, end_fields);
 static const struct record fail_record = {"once_fail", sizeof(struct end_args), end_fields, 2};
 
+static struct former_object formers_of(struct slice name)
+{
+    return (struct former_object){.primitive = ONCE_CODE, .name = name};
+}
+
+static void former_gone(struct apply *apply, struct once *once)
+{
+    once->former_wait = 0;
+    simple_save(apply, &kind, once, once->state == ONCE_OPEN ? ONCE_REOPENED : 0);
+    blocked_request_retry(apply, &operations[OP_BEGIN], once->object.name);
+}
+
+static void former_ended(struct apply *apply, const struct former *former, enum end_reason reason)
+{
+    struct once once;
+    (void)reason;
+    CHECK(simple_load(apply, &kind, former->object.name, &once));
+    former_gone(apply, &once);
+}
+
 /* Repeating the request is not an error, because the client may have lost the first response. */
 static void end_work(struct apply *apply, const struct end_args *args, enum once_state state,
                      enum once_event event)
@@ -247,6 +277,9 @@ static void end_work(struct apply *apply, const struct end_args *args, enum once
     load(apply, args->name, &once);
     bool current = once.token == args->token;
     if (current && !access_is_own(apply, once.by, once.token)) return;
+    struct former former;
+    if (once.former_wait && former_reports_stop(apply, formers_of(args->name), args->token, &former))
+        former_gone(apply, &once);
     if (current && (once.state == ONCE_RUNNING || (once.state == ONCE_LOST && state == ONCE_DONE))) {
         once.result = args->result;
         if (state == ONCE_DONE) storage_quota_note_finished_work(apply);
@@ -268,8 +301,10 @@ static void fail(struct apply *apply, const void *args)
 static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct once once;
-    (void)reason;
     CHECK(simple_load(apply, &kind, tag, &once) && once.lease == lease);
+    struct former former = {
+        .object = formers_of(tag), .token = once.token, .lease = lease, .owner = once.owner};
+    if (reason != END_EXPIRED && former_add(apply, &former, tag)) once.former_wait = former.wait;
     end(apply, &once, once.at_most_once ? ONCE_LOST : ONCE_OPEN, ONCE_ABANDONED);
 }
 
@@ -308,6 +343,20 @@ static const struct grant_kind run_grant = {
     .undo = ONCE_FAIL_CODE,
     .undo_args = undo_run,
     .unclaimed_ms = unclaimed_ms,
+};
+
+static bool is_running(struct apply *apply, struct slice name, struct slice part, uint64_t token)
+{
+    struct once once;
+    struct lease_row lease;
+    (void)part;
+    return simple_load(apply, &kind, name, &once) && once.token == token &&
+           lease_get(apply, once.lease, &lease);
+}
+
+static const struct fence_kind fences[] = {
+    {.prefix = "once/", .rule = RULE_ALL_FENCES, .parent = "/once/", .is_current = is_running},
+    {.prefix = NULL},
 };
 
 /* --- reopening --- */
@@ -350,7 +399,7 @@ static const struct operation operations[6] = {
     [OP_BEGIN] = SIMPLE_COMMAND(
         240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
         .flags = OPERATION_GROWS | OPERATION_WAITS, .effect = EFFECT_STARTS, .args = &begin_record,
-        .apply = begin, .grant = &run_grant,
+        .apply = begin, .starts_lease = starts_lease, .grant = &run_grant,
         .about = "Claims a piece of work, unless it is running or already done.",
         .description = "After a 201 response, renew the lease while you work, and then call `once.complete` "
                        "or `once.fail`. With `wait`, a request for running work waits until the work is done "
@@ -405,4 +454,5 @@ static const struct condition_kind conditions[] = {
 };
 
 const struct primitive once_primitive =
-    SIMPLE_PRIMITIVE("once", ONCE_CODE, .lease_ended = lease_ended, .timer = timer, .conditions = conditions);
+    SIMPLE_PRIMITIVE("once", ONCE_CODE, .lease_ended = lease_ended, .former_ended = former_ended,
+                     .fences = fences, .timer = timer, .conditions = conditions);

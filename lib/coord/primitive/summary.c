@@ -277,7 +277,7 @@ static bool count_leases(struct survey *survey, const struct kind *kind, uint64_
     for (size_t inspected = 0; lease_next(apply->rows, apply->arena, row.id, &row); inspected++) {
         if (is_at_limit(survey, kind, inspected, *count)) return false;
         budget_spend(apply, BUDGET_INSPECTED);
-        *count += lease_is_client_visible(&row) &&
+        *count += lease_is_client_visible(&row) && !row.taken &&
                   (!apply->restricted ||
                    access_shows(apply, arena_printf(apply->arena, "L%llx", (unsigned long long)row.id)));
     }

@@ -58,6 +58,7 @@ enum key_kind {
     KEY_TASK = 'T',            /* task -> task: the mutable part */
     KEY_TASK_BODY = 'B',       /* task -> task_body: the immutable part */
     KEY_TASK_RESULT = 'R',     /* task -> its result */
+    KEY_FORMER = 0x98,         /* primitive, name 0, part, token -> a former holder (grant/former.h) */
     KEY_TASK_ERROR = '\'',     /* task, slot -> a long error (queue_error.h) */
     KEY_TASK_STATE = 't',      /* queue 0, state, index, task -> see queue_index.h */
     KEY_TASK_KEY = 'U',        /* queue 0, key -> the live task that owns this key */

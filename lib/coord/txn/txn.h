@@ -15,7 +15,8 @@ enum {
     TXN_ALLOWANCE_DEPTH_MAX = 129,      /* with an allowance; the most that etcd accepts by default */
     TXN_ANSWER_MAX = 4 * 1024 * 1024,   /* the total size of all results, in bytes */
     TXN_ANSWER_FIRST_MAX = 1536 * 1024, /* the same below level 5 */
-    FENCE_MAX = 264,                    /* the size of "election/" and a name, in bytes */
+    FENCE_MAX = 391,                    /* the size of "member/GROUP/ID", in bytes */
+    FENCE_MAX_BELOW_11 = 264,
     RETRY_KEY_MAX = 255,
     RETRY_KEPT_MS = 10 * 60 * 1000, /* how long the response to an idempotency key is stored */
     RETRY_KEPT_MAX = 8000 * 1000,   /* the keys of each identity, counted as in retry_block.h */

@@ -432,15 +432,17 @@ type CounterSetArgs struct {
 }
 
 type ElectionBreakArgs struct {
-	Name   string `json:"name"`
-	Reason string `json:"reason,omitempty"`
+	Name       string `json:"name"`
+	Reason     string `json:"reason,omitempty"`
+	AssumeDead *bool  `json:"assume_dead,omitempty"`
 }
 
 type ElectionBroken struct {
-	Name      string `json:"name"`
-	Candidate string `json:"candidate"`
-	Token     int64  `json:"token"`
-	Warning   string `json:"warning,omitempty"`
+	Name          string `json:"name"`
+	Candidate     string `json:"candidate"`
+	Token         int64  `json:"token"`
+	NextGrantInMs *int64 `json:"next_grant_in_ms"`
+	Warning       string `json:"warning,omitempty"`
 }
 
 type ElectionCampaignArgs struct {
@@ -455,6 +457,7 @@ type ElectionCampaignArgs struct {
 	Preempt    *bool          `json:"preempt,omitempty"`
 	MaxHold    *time.Duration `json:"max_hold,omitempty"`
 	AskToYield *bool          `json:"ask_to_yield,omitempty"`
+	AssumeDead *bool          `json:"assume_dead,omitempty"`
 }
 
 type ElectionTerm struct {
@@ -543,6 +546,7 @@ type Election struct {
 	History        []ElectionPast      `json:"history"`
 	Revision       int64               `json:"revision"`
 	Yield          *YieldRequest       `json:"yield"`
+	NextGrantInMs  *int64              `json:"next_grant_in_ms"`
 	Warning        string              `json:"warning,omitempty"`
 }
 
@@ -558,11 +562,12 @@ type ElectionListArgs struct {
 }
 
 type ElectionItem struct {
-	Name       string          `json:"name"`
-	Leader     *ElectionLeader `json:"leader"`
-	Token      *int64          `json:"token"`
-	Candidates int64           `json:"candidates"`
-	Revision   int64           `json:"revision"`
+	Name          string          `json:"name"`
+	Leader        *ElectionLeader `json:"leader"`
+	Token         *int64          `json:"token"`
+	Candidates    int64           `json:"candidates"`
+	Revision      int64           `json:"revision"`
+	NextGrantInMs *int64          `json:"next_grant_in_ms"`
 }
 
 type Elections struct {
@@ -696,8 +701,14 @@ type GroupBroadcasts struct {
 }
 
 type GroupDeleteArgs struct {
-	Group string `json:"group"`
-	Force *bool  `json:"force,omitempty"`
+	Group      string `json:"group"`
+	Force      *bool  `json:"force,omitempty"`
+	AssumeDead *bool  `json:"assume_dead,omitempty"`
+}
+
+type NextGrant struct {
+	NextGrantInMs *int64 `json:"next_grant_in_ms"`
+	Warning       string `json:"warning,omitempty"`
 }
 
 type GroupDrainArgs struct {
@@ -719,6 +730,7 @@ type GroupMemberJoined struct {
 	HeartbeatInMs int64  `json:"heartbeat_in_ms"`
 	ExpiresInMs   *int64 `json:"expires_in_ms"`
 	ClusterLevel  *int64 `json:"cluster_level"`
+	NextGrantInMs *int64 `json:"next_grant_in_ms"`
 	Warning       string `json:"warning,omitempty"`
 }
 
@@ -777,26 +789,27 @@ type GroupConfig struct {
 }
 
 type Group struct {
-	Group        string       `json:"group"`
-	Alive        int64        `json:"alive"`
-	Suspect      int64        `json:"suspect"`
-	Failed       int64        `json:"failed"`
-	Left         int64        `json:"left"`
-	Leader       string       `json:"leader"`
-	LeaderToken  *int64       `json:"leader_token"`
-	Guarded      int64        `json:"guarded"`
-	GuardedSince string       `json:"guarded_since"`
-	Config       *GroupConfig `json:"config"`
-	Created      string       `json:"created"`
-	Version      int64        `json:"version"`
-	Revision     int64        `json:"revision"`
-	Ejected      int64        `json:"ejected"`
-	HalfOpen     int64        `json:"half_open"`
-	GuardedFor   string       `json:"guarded_for"`
-	FormerLeader string       `json:"former_leader"`
-	Eligible     int64        `json:"eligible"`
-	Unhealthy    int64        `json:"unhealthy"`
-	Warning      string       `json:"warning,omitempty"`
+	Group         string       `json:"group"`
+	Alive         int64        `json:"alive"`
+	Suspect       int64        `json:"suspect"`
+	Failed        int64        `json:"failed"`
+	Left          int64        `json:"left"`
+	Leader        string       `json:"leader"`
+	LeaderToken   *int64       `json:"leader_token"`
+	Guarded       int64        `json:"guarded"`
+	GuardedSince  string       `json:"guarded_since"`
+	Config        *GroupConfig `json:"config"`
+	Created       string       `json:"created"`
+	Version       int64        `json:"version"`
+	Revision      int64        `json:"revision"`
+	Ejected       int64        `json:"ejected"`
+	HalfOpen      int64        `json:"half_open"`
+	GuardedFor    string       `json:"guarded_for"`
+	FormerLeader  string       `json:"former_leader"`
+	Eligible      int64        `json:"eligible"`
+	Unhealthy     int64        `json:"unhealthy"`
+	NextGrantInMs *int64       `json:"next_grant_in_ms"`
+	Warning       string       `json:"warning,omitempty"`
 }
 
 type GroupGetMemberArgs struct {
@@ -849,6 +862,7 @@ type GroupMember struct {
 	Sticky         bool              `json:"sticky"`
 	Starting       bool              `json:"starting"`
 	HealthReason   string            `json:"health_reason"`
+	NextGrantInMs  *int64            `json:"next_grant_in_ms"`
 	Warning        string            `json:"warning,omitempty"`
 }
 
@@ -1015,6 +1029,7 @@ type GroupJoinArgs struct {
 	OnConflict    string         `json:"on_conflict,omitempty"`
 	InitialHealth string         `json:"initial_health,omitempty"`
 	Resume        *bool          `json:"resume,omitempty"`
+	AssumeDead    *bool          `json:"assume_dead,omitempty"`
 }
 
 type GroupLeaderAckArgs struct {
@@ -1023,11 +1038,12 @@ type GroupLeaderAckArgs struct {
 }
 
 type GroupLeaveArgs struct {
-	Group  string `json:"group"`
-	ID     string `json:"id"`
-	Token  *int64 `json:"token,omitempty"`
-	Force  *bool  `json:"force,omitempty"`
-	Failed *bool  `json:"failed,omitempty"`
+	Group      string `json:"group"`
+	ID         string `json:"id"`
+	Token      *int64 `json:"token,omitempty"`
+	Force      *bool  `json:"force,omitempty"`
+	Failed     *bool  `json:"failed,omitempty"`
+	AssumeDead *bool  `json:"assume_dead,omitempty"`
 }
 
 type GroupListArgs struct {
@@ -1235,13 +1251,14 @@ type GroupShardAckArgs struct {
 }
 
 type GroupShard struct {
-	Number  int64  `json:"number"`
-	State   string `json:"state"`
-	Owner   string `json:"owner"`
-	Token   *int64 `json:"token"`
-	Next    string `json:"next"`
-	Since   string `json:"since"`
-	Warning string `json:"warning,omitempty"`
+	Number        int64  `json:"number"`
+	State         string `json:"state"`
+	Owner         string `json:"owner"`
+	Token         *int64 `json:"token"`
+	Next          string `json:"next"`
+	Since         string `json:"since"`
+	NextGrantInMs *int64 `json:"next_grant_in_ms"`
+	Warning       string `json:"warning,omitempty"`
 }
 
 type GroupShardsArgs struct {
@@ -1763,7 +1780,8 @@ type RenewedLeases struct {
 }
 
 type LeaseRevokeArgs struct {
-	ID string `json:"id"`
+	ID         string `json:"id"`
+	AssumeDead *bool  `json:"assume_dead,omitempty"`
 }
 
 type LimitGetArgs struct {
@@ -1879,15 +1897,17 @@ type LockManyGrant struct {
 }
 
 type LockBreakArgs struct {
-	Name    string `json:"name"`
-	Reason  string `json:"reason,omitempty"`
-	IfToken *int64 `json:"if_token,omitempty"`
+	Name       string `json:"name"`
+	Reason     string `json:"reason,omitempty"`
+	IfToken    *int64 `json:"if_token,omitempty"`
+	AssumeDead *bool  `json:"assume_dead,omitempty"`
 }
 
 type LockBroken struct {
-	Name    string `json:"name"`
-	Ended   int64  `json:"ended"`
-	Warning string `json:"warning,omitempty"`
+	Name          string `json:"name"`
+	Ended         int64  `json:"ended"`
+	NextGrantInMs *int64 `json:"next_grant_in_ms"`
+	Warning       string `json:"warning,omitempty"`
 }
 
 type LockCheckArgs struct {
@@ -1964,19 +1984,20 @@ type LockPast struct {
 }
 
 type LockView struct {
-	Name        string        `json:"name"`
-	Mode        string        `json:"mode"`
-	Token       *int64        `json:"token"`
-	Limit       *int64        `json:"limit"`
-	Used        int64         `json:"used"`
-	Holders     []LockHolder  `json:"holders"`
-	Waiters     []LockWaiter  `json:"waiters"`
-	WaiterCount int64         `json:"waiter_count"`
-	History     []LockPast    `json:"history"`
-	DelayedMs   *int64        `json:"delayed_ms"`
-	Revision    int64         `json:"revision"`
-	Yield       *YieldRequest `json:"yield"`
-	Warning     string        `json:"warning,omitempty"`
+	Name          string        `json:"name"`
+	Mode          string        `json:"mode"`
+	Token         *int64        `json:"token"`
+	Limit         *int64        `json:"limit"`
+	Used          int64         `json:"used"`
+	Holders       []LockHolder  `json:"holders"`
+	Waiters       []LockWaiter  `json:"waiters"`
+	WaiterCount   int64         `json:"waiter_count"`
+	History       []LockPast    `json:"history"`
+	DelayedMs     *int64        `json:"delayed_ms"`
+	Revision      int64         `json:"revision"`
+	Yield         *YieldRequest `json:"yield"`
+	NextGrantInMs *int64        `json:"next_grant_in_ms"`
+	Warning       string        `json:"warning,omitempty"`
 }
 
 type LockListArgs struct {
@@ -2004,15 +2025,16 @@ type LockHeldBy struct {
 }
 
 type LockItem struct {
-	Name       string       `json:"name"`
-	Mode       string       `json:"mode"`
-	Token      *int64       `json:"token"`
-	Holders    int64        `json:"holders"`
-	Waiters    int64        `json:"waiters"`
-	Revision   int64        `json:"revision"`
-	Holder     *LockHeldBy  `json:"holder"`
-	HolderList []LockHolder `json:"holder_list,omitempty"`
-	WaiterList []LockWaiter `json:"waiter_list,omitempty"`
+	Name          string       `json:"name"`
+	Mode          string       `json:"mode"`
+	Token         *int64       `json:"token"`
+	Holders       int64        `json:"holders"`
+	Waiters       int64        `json:"waiters"`
+	Revision      int64        `json:"revision"`
+	Holder        *LockHeldBy  `json:"holder"`
+	HolderList    []LockHolder `json:"holder_list,omitempty"`
+	WaiterList    []LockWaiter `json:"waiter_list,omitempty"`
+	NextGrantInMs *int64       `json:"next_grant_in_ms"`
 }
 
 type Locks struct {
@@ -2095,22 +2117,23 @@ type OnceBeginArgs struct {
 }
 
 type Once struct {
-	Name        string          `json:"name"`
-	State       string          `json:"state"`
-	Token       *int64          `json:"token"`
-	Lease       string          `json:"lease"`
-	Owner       string          `json:"owner"`
-	Since       string          `json:"since"`
-	Ended       string          `json:"ended"`
-	Reopens     string          `json:"reopens"`
-	Result      json.RawMessage `json:"result"`
-	AtMostOnce  bool            `json:"at_most_once"`
-	WindowMs    int64           `json:"window_ms"`
-	Revision    int64           `json:"revision"`
-	By          string          `json:"by"`
-	ExpiresInMs *int64          `json:"expires_in_ms"`
-	PeriodMs    int64           `json:"period_ms"`
-	Warning     string          `json:"warning,omitempty"`
+	Name          string          `json:"name"`
+	State         string          `json:"state"`
+	Token         *int64          `json:"token"`
+	Lease         string          `json:"lease"`
+	Owner         string          `json:"owner"`
+	Since         string          `json:"since"`
+	Ended         string          `json:"ended"`
+	Reopens       string          `json:"reopens"`
+	Result        json.RawMessage `json:"result"`
+	AtMostOnce    bool            `json:"at_most_once"`
+	WindowMs      int64           `json:"window_ms"`
+	Revision      int64           `json:"revision"`
+	By            string          `json:"by"`
+	ExpiresInMs   *int64          `json:"expires_in_ms"`
+	PeriodMs      int64           `json:"period_ms"`
+	NextGrantInMs *int64          `json:"next_grant_in_ms"`
+	Warning       string          `json:"warning,omitempty"`
 }
 
 type OnceCompleteArgs struct {
@@ -2213,6 +2236,7 @@ type QueueCancelArgs struct {
 	Grace       *time.Duration `json:"grace,omitempty"`
 	Token       *int64         `json:"token,omitempty"`
 	IfUnclaimed *bool          `json:"if_unclaimed,omitempty"`
+	AssumeDead  *bool          `json:"assume_dead,omitempty"`
 }
 
 type TaskTold struct {
@@ -2227,6 +2251,7 @@ type TaskTold struct {
 	DeadReason      string `json:"dead_reason"`
 	CancelRequested bool   `json:"cancel_requested"`
 	CancelReason    string `json:"cancel_reason"`
+	NextGrantInMs   *int64 `json:"next_grant_in_ms"`
 	Warning         string `json:"warning,omitempty"`
 }
 
@@ -2268,6 +2293,7 @@ type ClaimedTask struct {
 	DeadReason  string            `json:"dead_reason"`
 	Headers     map[string]string `json:"headers,omitempty"`
 	Queue       string            `json:"queue"`
+	EndsInMs    *int64            `json:"ends_in_ms"`
 }
 
 type QueueClaimed struct {
@@ -2297,14 +2323,16 @@ type QueueCompleteArgs struct {
 }
 
 type QueueDeleteArgs struct {
-	Queue string `json:"queue"`
-	Force *bool  `json:"force,omitempty"`
+	Queue      string `json:"queue"`
+	Force      *bool  `json:"force,omitempty"`
+	AssumeDead *bool  `json:"assume_dead,omitempty"`
 }
 
 type QueueDeleted struct {
-	Queue   string `json:"queue"`
-	Tasks   int64  `json:"tasks"`
-	Warning string `json:"warning,omitempty"`
+	Queue         string `json:"queue"`
+	Tasks         int64  `json:"tasks"`
+	NextGrantInMs *int64 `json:"next_grant_in_ms"`
+	Warning       string `json:"warning,omitempty"`
 }
 
 type QueueDrainArgs struct {
@@ -2463,6 +2491,7 @@ type TaskExtended struct {
 	CancelRequested bool   `json:"cancel_requested"`
 	CancelReason    string `json:"cancel_reason"`
 	TimeoutLeftMs   *int64 `json:"timeout_left_ms"`
+	EndsInMs        *int64 `json:"ends_in_ms"`
 	Warning         string `json:"warning,omitempty"`
 }
 
@@ -2546,6 +2575,7 @@ type Task struct {
 	Revision        int64             `json:"revision"`
 	By              string            `json:"by"`
 	Headers         map[string]string `json:"headers,omitempty"`
+	NextGrantInMs   *int64            `json:"next_grant_in_ms"`
 	Warning         string            `json:"warning,omitempty"`
 }
 
@@ -2771,21 +2801,23 @@ type QueueProgressArgs struct {
 }
 
 type QueuePurgeArgs struct {
-	Queue  string `json:"queue"`
-	State  string `json:"state,omitempty"`
-	Group  string `json:"group,omitempty"`
-	Limit  *int64 `json:"limit,omitempty"`
-	Cursor string `json:"cursor,omitempty"`
-	DryRun *bool  `json:"dry_run,omitempty"`
+	Queue      string `json:"queue"`
+	State      string `json:"state,omitempty"`
+	Group      string `json:"group,omitempty"`
+	Limit      *int64 `json:"limit,omitempty"`
+	Cursor     string `json:"cursor,omitempty"`
+	DryRun     *bool  `json:"dry_run,omitempty"`
+	AssumeDead *bool  `json:"assume_dead,omitempty"`
 }
 
 type QueuePurged struct {
-	Queue   string `json:"queue"`
-	Purged  int64  `json:"purged"`
-	Kept    int64  `json:"kept"`
-	More    bool   `json:"more"`
-	Cursor  string `json:"cursor"`
-	Warning string `json:"warning,omitempty"`
+	Queue         string `json:"queue"`
+	Purged        int64  `json:"purged"`
+	Kept          int64  `json:"kept"`
+	More          bool   `json:"more"`
+	Cursor        string `json:"cursor"`
+	NextGrantInMs *int64 `json:"next_grant_in_ms"`
+	Warning       string `json:"warning,omitempty"`
 }
 
 type QueuePutArgs struct {
@@ -3443,6 +3475,11 @@ type KvRangeArgs struct {
 	AtTime            time.Time `json:"at_time,omitempty"`
 }
 
+type FenceCheckArgs struct {
+	Name  string `json:"name"`
+	Token int64  `json:"token"`
+}
+
 type QueueEnqueueManyArgsTasksItem struct {
 	Payload     any               `json:"payload,omitempty"`
 	Priority    *int64            `json:"priority,omitempty"`
@@ -3788,6 +3825,10 @@ func (ElectionYieldArgs) NewResult() *ElectionYielding {
 	return new(ElectionYielding)
 }
 
+func (FenceCheckArgs) OperationName() string {
+	return "fence.check"
+}
+
 func (GroupBroadcastArgs) OperationName() string {
 	return "group.broadcast"
 }
@@ -3824,8 +3865,8 @@ func (GroupDeleteArgs) OperationName() string {
 	return "group.delete"
 }
 
-func (GroupDeleteArgs) NewResult() *struct{} {
-	return new(struct{})
+func (GroupDeleteArgs) NewResult() *NextGrant {
+	return new(NextGrant)
 }
 
 func (GroupDrainArgs) OperationName() string {
@@ -3928,8 +3969,8 @@ func (GroupLeaveArgs) OperationName() string {
 	return "group.leave"
 }
 
-func (GroupLeaveArgs) NewResult() *struct{} {
-	return new(struct{})
+func (GroupLeaveArgs) NewResult() *NextGrant {
+	return new(NextGrant)
 }
 
 func (GroupListArgs) OperationName() string {
@@ -4240,8 +4281,8 @@ func (LeaseRevokeArgs) OperationName() string {
 	return "lease.revoke"
 }
 
-func (LeaseRevokeArgs) NewResult() *struct{} {
-	return new(struct{})
+func (LeaseRevokeArgs) NewResult() *NextGrant {
+	return new(NextGrant)
 }
 
 func (LimitGetArgs) OperationName() string {

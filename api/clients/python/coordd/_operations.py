@@ -44,6 +44,7 @@ OPERATIONS: dict[str, tuple[str, str, bool, str, bool, int, dict[str, Any]]] = {
     'election.resign': ('POST', '/v1/elections/{name}/resign', True, '', False, 0, {}),
     'election.transfer': ('POST', '/v1/elections/{name}/transfer', True, '', False, 0, {}),
     'election.yield': ('POST', '/v1/elections/{name}/yield', True, '', False, 0, {}),
+    'fence.check': ('', '', False, '', False, 0, {}),
     'group.broadcast': ('POST', '/v1/groups/{group}/broadcast', True, '', False, 0, {'timeout': 'duration'}),
     'group.broadcast_ack': ('POST', '/v1/groups/{group}/broadcasts/{number}/ack', True, '', False, 0, {}),
     'group.broadcast_get': ('GET', '/v1/groups/{group}/broadcasts/{number}', False, '', False, 0, {'wait': 'duration'}),

@@ -42,6 +42,7 @@ export const OPERATIONS = new Map<string, Operation>([
   ["election.resign", { method: "POST", path: "/v1/elections/{name}/resign", keyed: true }],
   ["election.transfer", { method: "POST", path: "/v1/elections/{name}/transfer", keyed: true }],
   ["election.yield", { method: "POST", path: "/v1/elections/{name}/yield", keyed: true }],
+  ["fence.check", {  }],
   ["group.broadcast", { method: "POST", path: "/v1/groups/{group}/broadcast", keyed: true, conversions: {"timeout": "duration"} }],
   ["group.broadcast_ack", { method: "POST", path: "/v1/groups/{group}/broadcasts/{number}/ack", keyed: true }],
   ["group.broadcast_get", { method: "GET", path: "/v1/groups/{group}/broadcasts/{number}", conversions: {"wait": "duration"} }],

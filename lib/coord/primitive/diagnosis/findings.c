@@ -118,6 +118,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_GROUP_UNAVAILABLE] =
         {"group_unavailable", "warning",
          "Check the instances and their health checks. If the service is retired, delete the group."},
+    /* A shard has been revoking for five minutes and for longer than its group's TTL. Its owner is up, but has not
+     * acknowledged that it has stopped, so the next owner cannot start. */
+    [FINDING_SHARD_STUCK] =
+        {"shard_stuck", "warning",
+         "Make the owner call group.shard_ack when it has stopped working on a shard, or restart it."},
     /* The list of a znode's children has reached 768 KiB. By default, ZooKeeper's Java client disconnects when
      * a reply exceeds 1 MiB. */
     [FINDING_ZNODE_CHILDREN_MANY] =

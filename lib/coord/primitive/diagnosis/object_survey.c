@@ -9,6 +9,7 @@
 #include "coord/lease/lease_expiry_actions.h"
 #include "coord/primitive/group/rows/group_row.h"
 #include "coord/primitive/group/rows/ranking.h"
+#include "coord/primitive/group/rows/shard_row.h"
 #include "coord/primitive/queue/operations/queue_causes.h"
 #include "coord/primitive/queue/operations/queue_view.h"
 #include "coord/primitive/queue/rows/queue_row.h"
@@ -99,10 +100,30 @@ static void inspect_queue(struct survey_pass *pass, struct apply *apply, struct 
 
 /* --- groups --- */
 
+static void inspect_shards(struct survey_pass *pass, struct group *group)
+{
+    uint64_t patience_ms = larger(5 * (uint64_t)MINUTE_MS, group->config.ttl_ms);
+    unsigned long long stuck = 0;
+    struct shard shard, oldest = {0};
+    for (uint64_t number = 0; number < group->row.shards; number++) {
+        CHECK(shard_get(group, number, &shard));
+        if (shard.state != SHARD_REVOKING || shard.since_ms + patience_ms > group->apply->time_ms) continue;
+        if (!stuck++ || shard.since_ms < oldest.since_ms) oldest = shard;
+    }
+    if (stuck)
+        keep(pass, (struct finding){.code = FINDING_SHARD_STUCK, .score = stuck}, "group", group->name,
+             arena_printf(group->apply->arena,
+                          "has %llu shard%s whose handoff is stuck. The owner of shard %llu has not "
+                          "acknowledged for %llu minutes",
+                          stuck, stuck == 1 ? "" : "s", (unsigned long long)oldest.number,
+                          (unsigned long long)((group->apply->time_ms - oldest.since_ms) / MINUTE_MS)));
+}
+
 static void inspect_group(struct survey_pass *pass, struct apply *apply, struct slice name)
 {
     struct group group;
     group_load(&group, apply, name);
+    if (group.row.shards_moving) inspect_shards(pass, &group);
     if (!group.exists || !group_is_unavailable(&group.row)) return;
     unsigned long long unhealthy = group_unhealthy(&group.row), suspect = group.row.counts[MEMBER_SUSPECT],
                        failed = group.row.counts[MEMBER_FAILED];

@@ -1,6 +1,7 @@
 /* Elections: the table of operations and the hooks of the primitive. Operation codes 80 to 99. */
 #include "coord/primitive/election/election.h"
 
+#include "coord/txn/fence.h"
 #include "coord/watch/watch.h"
 
 void election_refuse(struct election *election, enum outcome outcome, uint64_t position)
@@ -24,14 +25,24 @@ void election_proclaim_value(struct election *election, struct slice value)
     election_emit(election, ELECTION_PROCLAIMED, NULL);
 }
 
-static bool election_is_current(struct apply *apply, struct slice name, uint64_t token)
+static bool election_is_current(struct apply *apply, struct slice name, struct slice part, uint64_t token)
 {
+    (void)part;
     struct election election;
     struct lease_row lease;
     election_load(&election, apply, name);
     const struct term *leader = election.row.leader;
     return leader && leader->token == token && lease_get(apply, leader->lease, &lease);
 }
+
+static const struct fence_kind fences[] = {
+    {.prefix = "election/",
+     .rule = RULE_FENCED_BY_TERMS,
+     .parent = "/elections/",
+     .guards = true,
+     .is_current = election_is_current},
+    {.prefix = NULL},
+};
 
 struct slice election_by(const struct election *election)
 {
@@ -69,6 +80,7 @@ static const struct operation operations[] = {
                      .result = &election_term_record,
                      .refusal = &election_held_record,
                      .apply = election_campaign,
+                     .starts_lease = election_campaign_starts_lease,
                      .grant = &election_grant_kind,
                      .about = "Campaigns for leadership, optionally waiting to be elected.",
                      .description = "The term lasts until the leader resigns, its lease ends or its "
@@ -151,9 +163,10 @@ static const struct operation operations[] = {
      .result = &election_broken_record,
      .refusal = &election_held_record,
      .apply = election_break,
+     .starts_lease = election_break_starts_lease,
      .about = "Ends the current leadership term, without the consent of the leader.",
-     .description = "The next candidate is elected immediately. The former leader may keep working until its "
-                    "next renewal fails, so only fencing tokens protect a resource in the meantime.",
+     .description = "The leader can no longer renew or pass a fence. The next candidate is elected when the "
+                    "leader resigns or its time has ended, unless `assume_dead` is set.",
      .outcomes = "ok nobody_leads"},
     {.code = ELECTION_CHECK_CODE,
      .name = "election.check",
@@ -229,7 +242,9 @@ static const struct operation operations[] = {
      .about = "Campaigns for leadership and leads while the response stream stays open.",
      .description =
          "The first event, `held`, contains the fencing token. An open stream does not prove that the term "
-         "continues: the leader must stop when the `expires_in_ms` of the last `keepalive` event has passed.",
+         "continues: the leader must stop when the `expires_in_ms` of the last `keepalive` event has passed. "
+         "Resign with the token when you have stopped, because a closed stream frees the election only at "
+         "that time.",
      .outcomes = "ok election_held too_many_waiters session_over"},
     {.code = 91,
      .name = "election.take",
@@ -243,6 +258,7 @@ static const struct operation operations[] = {
      .result = &election_term_record,
      .refusal = &election_held_record,
      .apply = election_take,
+     .starts_lease = election_take_starts_lease,
      .grant = &election_grant_kind,
      .about = "Campaigns for a hold stream, attached to the session of the stream's node.",
      .outcomes = "created election_held too_many_waiters senseless session_over"},
@@ -322,6 +338,7 @@ const struct primitive election_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = election_lease_ended,
+    .former_ended = election_former_ended,
     .wait_ended = election_wait_ended,
     .wait_moved = election_wait_moved,
     .path = election_path,
@@ -329,9 +346,7 @@ const struct primitive election_primitive = {
     .yield = election_yield_of_tag,
     .grant_token = grant_token,
     .is_wait = is_wait,
-    .token_is_current = election_is_current,
-    .fence_prefix = "election/",
-    .fence_parent = "/elections/",
+    .fences = fences,
     .events = election_events,
     .event_count = ELECTION_EVENTS,
     .deferred = election_deferred,

@@ -17,7 +17,8 @@
  *
  * 1. An election has at most one leader. Its token is the index of the entry that elected it and is the
  *    election's highest, so an entry elects at most once.
- * 2. An election without a leader has no waiting candidates, unless electing the next one is deferred.
+ * 2. An election without a leader has no waiting candidates, unless electing the next one is deferred
+ *    or waits for a former leader (grant/former.h).
  * 3. Only a transfer or a takeover elects a candidate out of queue order. A candidate that preempts the
  *    leader must also rank ahead of all waiting candidates.
  * 4. The leader's lease exists and has the attachment. The same is true of a candidate's lease and session
@@ -28,6 +29,7 @@
 #define COORDD_COORD_PRIMITIVE_ELECTION_H
 
 #include "coord/event.h"
+#include "coord/grant/former.h"
 #include "coord/lease/max_hold.h"
 #include "coord/object/object.h"
 #include "coord/grant/waiters.h"
@@ -83,6 +85,7 @@ struct election_row {
     struct list history;       /* struct term_past, newest first. */
     /* The request that the leader resign. Its since_ms is 0 if there is none. */
     struct yield_request yield;
+    uint64_t former_wait; /* The `wait` of the former leader, or 0 if there is none. */
 };
 
 /* A request to become the leader. A candidate's row stores the same struct. */
@@ -97,7 +100,8 @@ struct candidacy {
     uint64_t origin;    /* The session of the node that serves the client. */
     uint64_t until_ms;  /* The entry time at which the wait expires, or 0 if it began at level 1. */
     bool takes_over;    /* The request replaces a dead leader of the same name. Not stored. */
-    bool preempts;      /* The request displaces a leader of lower priority. Not stored. */
+    bool preempts;      /* The request displaces a leader of lower priority. */
+    bool preempts_now;  /* It does not wait for that leader to stop. Not stored. */
     bool asks_to_yield; /* While it is first in the queue, a leader of lower priority is asked to resign. */
     bool on_session;    /* The term is attached to `origin` instead of an implicit lease. */
 };
@@ -130,6 +134,8 @@ struct slice election_by(const struct election *election);
 extern const struct record election_campaign_record, election_hold_record;
 void election_campaign(struct apply *apply, const void *args);
 void election_take(struct apply *apply, const void *args);
+bool election_campaign_starts_lease(const void *arguments);
+bool election_take_starts_lease(const void *arguments);
 void election_hold(struct arena *arena, const void *args, struct watch_request *request);
 
 /* --- election_term.c --- */
@@ -144,6 +150,7 @@ void election_renewed(struct apply *apply, const void *arguments, const struct r
                       size_t count);
 void election_transfer(struct apply *apply, const void *arguments);
 void election_break(struct apply *apply, const void *arguments);
+bool election_break_starts_lease(const void *arguments);
 
 /* --- election_yield.c --- */
 extern const struct record election_yield_record, election_yielding_record, election_yield_event_record;
@@ -184,9 +191,25 @@ void election_dequeue(struct election *election, const struct candidacy *candida
 /* If there is no leader, elects the first candidate that can still be elected. */
 void election_advance(struct election *election);
 void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
+/* Returns the shortest wait that outlasts the leader's time if its term is taken away now. */
+uint64_t election_preemption_ms(const struct election *election);
+/* Adds a detail to the error that the candidate has just received, if it could have preempted the leader. */
+void election_explain_preemption(const struct election *election, const struct candidacy *candidacy);
 void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
 void election_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms);
 void election_deferred(struct apply *apply, struct slice tag);
+
+/* --- election_former.c --- */
+
+/* Like election_end_term, but the leader becomes the former leader unless its lease has ended. */
+void election_take_away(struct election *election, enum end_reason reason, struct slice detail);
+/* Removes the former leader if it has this token. Returns whether it did. */
+bool election_former_resigns(struct election *election, uint64_t token);
+/* Loads the former leader and its priority. Returns false if there is none. */
+bool election_former(struct election *election, struct former *former, uint64_t *priority);
+/* Removes the former leader, if there is one, because a caller has declared it dead. */
+void election_former_remove(struct election *election);
+void election_former_ended(struct apply *apply, const struct former *former, enum end_reason reason);
 
 /* --- election_place.c --- */
 /* Remembers the place of a candidate that is leaving the queue because its client has disconnected or its

@@ -10,7 +10,7 @@
 
 struct campaign_args {
     struct slice name, candidate, value;
-    uint64_t ttl_ms, lease, wait_ms, priority, on_conflict, max_hold_ms;
+    uint64_t ttl_ms, lease, wait_ms, priority, on_conflict, max_hold_ms, assume_dead;
     bool preempt, ask_to_yield, on_session /* Set by election.take. */;
 };
 
@@ -34,13 +34,17 @@ struct campaign_args {
                   "What to do if the leader has the same `candidate` name. `takeover` assumes that it has "  \
                   "crashed and replaces it immediately; `reject` treats it like any other leader."),         \
         FIELD(9, BOOL, campaign_args, preempt, "preempt", .level = 3,                                        \
-              .about = "Whether to displace a leader of lower priority immediately. That leader keeps "      \
-                       "working until it notices, so prefer `ask_to_yield`. It has no effect if a waiting "  \
-                       "candidate is ahead of this one."),                                                   \
+              .about =                                                                                       \
+                  "Whether to end the term of a leader of lower priority. This candidate is elected when "   \
+                  "that leader resigns or its time has ended, so `wait` must exceed the leader's TTL by 1% " \
+                  "and one second. It has no effect if a waiting candidate is ahead of this one."),          \
         FIELD(10, DURATION, campaign_args, max_hold_ms, MAX_HOLD_ARGUMENT),                                  \
         FIELD(11, BOOL, campaign_args, ask_to_yield, "ask_to_yield", .level = 5,                             \
               .about = "Whether to ask a leader of lower priority to resign, for as long as this candidate " \
-                       "is first in the queue. Unlike `preempt`, it never ends the leader's term.")
+                       "is first in the queue. Unlike `preempt`, it never ends the leader's term."),         \
+        ASSUME_DEAD_FIELD(12, campaign_args,                                                                 \
+                          "With `preempt`, whether the leader or former leader has stopped, so that this "   \
+                          "candidate does not wait for it (default: false).")
 
 static const struct field campaign_fields[] = {
     CANDIDATE_FIELDS,
@@ -68,6 +72,7 @@ static struct candidacy candidacy_of(const struct apply *apply, const struct cam
                               .until_ms = args->wait_ms ? apply->time_ms + args->wait_ms : 0,
                               .takes_over = args->on_conflict == OBJECT_TAKEOVER,
                               .preempts = args->preempt,
+                              .preempts_now = args->preempt && !former_must_wait(apply, args->assume_dead),
                               .asks_to_yield = args->ask_to_yield,
                               .on_session = args->on_session};
 }
@@ -116,24 +121,57 @@ static bool displaces(struct election *election, const struct candidacy *candida
 {
     const struct term *leader = election->row.leader;
     if (is_takeover(election, candidacy)) return true;
-    return candidacy->preempts && leader && candidacy->priority > leader->priority &&
+    return candidacy->preempts_now && leader && candidacy->priority > leader->priority &&
            is_first(election, candidacy);
+}
+
+static struct slice preempted_by(const struct election *election, const struct candidacy *candidacy)
+{
+    return arena_printf(election->apply->arena, "preempted by %.*s, whose priority is %llu",
+                        SLICE_ARGS(candidacy->candidate), (unsigned long long)candidacy->priority);
 }
 
 static void end_displaced_term(struct election *election, const struct candidacy *candidacy)
 {
-    struct slice why = {0};
-    if (!is_takeover(election, candidacy))
-        why = arena_printf(election->apply->arena, "preempted by %.*s, whose priority is %llu",
-                           SLICE_ARGS(candidacy->candidate), (unsigned long long)candidacy->priority);
-    election_end_term(election, END_TRANSFERRED, why);
+    election_end_term(election, END_TRANSFERRED,
+                      is_takeover(election, candidacy) ? slice_of(NULL, 0)
+                                                       : preempted_by(election, candidacy));
+}
+
+/* Whether the request declares the former leader dead, as it would if that one still led. */
+static bool displaces_former(struct election *election, const struct candidacy *candidacy)
+{
+    struct former former;
+    uint64_t priority;
+    if (!election_former(election, &former, &priority)) return false;
+    return (candidacy->preempts_now && candidacy->priority > priority) ||
+           (candidacy->takes_over && slice_equal(former.owner, candidacy->candidate) &&
+            former_is_own(election->apply, &former));
+}
+
+/* Call this when the request has its response or its place. A term is not ended for a candidate whose wait could time
+ * out first. */
+static void preempt_from_queue(struct election *election, const struct candidacy *candidacy, uint64_t wait_ms)
+{
+    const struct term *leader = election->row.leader;
+    const struct answer *last = election->apply->answers.last;
+    struct candidacy first;
+    struct slice place = {0};
+    if (last && last->to_index == election->apply->index && last->outcome == OUTCOME_ELECTION_HELD)
+        election_explain_preemption(election, candidacy);
+    if (!leader || candidacy->priority <= leader->priority || wait_ms < election_preemption_ms(election) ||
+        !election_next(election, &place, &first) || first.answer_index != election->apply->index)
+        return;
+    election_take_away(election, END_TRANSFERRED, preempted_by(election, candidacy));
+    election_advance(election);
 }
 
 static void campaign_as_new(struct election *election, struct candidacy *candidacy, bool wait)
 {
     election_restore_place(election, candidacy);
     bool displaced = displaces(election, candidacy);
-    bool next = displaced || (!election->row.leader && is_first(election, candidacy));
+    bool next =
+        displaced || (!election->row.leader && !election->row.former_wait && is_first(election, candidacy));
     if (next && election_has_elected(election)) {
         election_senseless(
             election->apply,
@@ -262,10 +300,15 @@ void election_campaign(struct apply *apply, const void *arguments)
     if (args->lease && !object_lease_usable(apply, args->lease)) return;
     if (args->lease) lease_touch(apply, args->lease);
     election_load(&election, apply, args->name);
+    bool ends_wait = displaces_former(&election, &candidacy);
+    if (ends_wait) election_former_remove(&election);
     if (args->lease)
         campaign_by_lease(&election, &candidacy, args->wait_ms > 0);
     else
         campaign_as_new(&election, &candidacy, args->wait_ms > 0);
+    if (ends_wait) election_advance(&election);
+    if (candidacy.preempts && !candidacy.preempts_now)
+        preempt_from_queue(&election, &candidacy, args->wait_ms);
     election_save(&election);
 }
 
@@ -292,4 +335,16 @@ void election_hold(struct arena *arena, const void *arguments, struct watch_requ
     static const char *const ends[] = {"ended", NULL};
     watch_scope_add(request, arena, "/elections/", args->name, false);
     watch_holds(request, arena, "election.take", args, ends);
+}
+
+bool election_take_starts_lease(const void *arguments)
+{
+    const struct campaign_args *args = arguments;
+    return args->max_hold_ms || (args->preempt && args->assume_dead != ASSUME_DEAD);
+}
+
+bool election_campaign_starts_lease(const void *arguments)
+{
+    const struct campaign_args *args = arguments;
+    return !args->lease || election_take_starts_lease(args);
 }

@@ -149,7 +149,7 @@ static bool first_candidate(struct election *election, struct candidacy *first)
 void election_advance(struct election *election)
 {
     struct candidacy first;
-    if (election->row.leader || !first_candidate(election, &first)) return;
+    if (election->row.leader || election->row.former_wait || !first_candidate(election, &first)) return;
     if (!election_has_elected(election) && election->apply->lease_count < thresholds.election_grants) {
         election_elect(election, &first);
         election_dequeue(election, &first); /* after it: perhaps the last attachment of its lease */
@@ -183,7 +183,10 @@ void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag,
     }
     if (kind == ELECTION_TAG_TERM) {
         CHECK(election.row.leader && election.row.leader->lease == lease);
-        election_end_term(&election, reason, slice_of(NULL, 0));
+        if (reason != END_EXPIRED && lease_is_taken(apply, lease))
+            election_take_away(&election, reason, slice_of(NULL, 0));
+        else
+            election_end_term(&election, reason, slice_of(NULL, 0));
     } else if (kind == ELECTION_TAG_MAX_HOLD) {
         CHECK(election.row.leader && election.row.leader->max_hold_timer == lease);
         election_end_term(&election, END_MAX_HOLD, slice_of(NULL, 0));
@@ -216,6 +219,29 @@ void election_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms
     election_put(&election, &candidacy);
 }
 
+uint64_t election_preemption_ms(const struct election *election)
+{
+    enum { EXPIRY_MARGIN_MS = 1000 };
+    struct lease_row lease;
+    if (!lease_get(election->apply, election->row.leader->lease, &lease)) return 0;
+    return lease.ttl_ms + lease.ttl_ms / 100 + EXPIRY_MARGIN_MS;
+}
+
+void election_explain_preemption(const struct election *election, const struct candidacy *candidacy)
+{
+    struct apply *apply = election->apply;
+    const struct term *leader = election->row.leader;
+    if (!candidacy->preempts || !leader || candidacy->priority <= leader->priority ||
+        !rule_holds(apply, RULE_FORMER_HOLDERS))
+        return;
+    apply->answers.last->detail =
+        arena_printf(apply->arena,
+                     "preempt did not end the term, because it needs the first place in the queue and time "
+                     "for the leader to stop; "
+                     "set wait to at least %llums, or set assume_dead=true if the leader has stopped",
+                     (unsigned long long)election_preemption_ms(election));
+}
+
 void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
 {
     struct election election;
@@ -228,8 +254,10 @@ void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, 
         return;
     }
     leave(&election, &candidacy, reason == END_CLIENT_GONE ? OUTCOME_NOTHING : OUTCOME_ELECTION_HELD);
-    if (reason == END_TIMEOUT)
+    if (reason == END_TIMEOUT) {
         apply_answer_to(apply, index, OUTCOME_ELECTION_HELD, &election_held_record,
                         election_facts(&election, 0));
+        election_explain_preemption(&election, &candidacy);
+    }
     election_save(&election);
 }

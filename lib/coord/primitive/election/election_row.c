@@ -43,6 +43,7 @@ static const struct field row_fields[] = {
     FIELD(7, UINT, election_row, yield.since_ms, "yield_ms", .level = 3),
     FIELD(8, TEXT, election_row, yield.owner, "yield_owner", .level = 3),
     FIELD(9, TEXT, election_row, yield.reason, "yield_reason", .level = 3),
+    FIELD(10, LEASE, election_row, former_wait, "former_wait", .level = FORMER_LEVEL),
 };
 static const struct record row_record = RECORD("election_row", election_row, row_fields);
 
@@ -60,6 +61,7 @@ static const struct field candidacy_fields[] = {
     FIELD(11, BOOL, candidacy, on_session, "on_session", .level = 3),
     FIELD(12, UINT, candidacy, max_hold_ms, "max_hold_ms", .level = 5),
     FIELD(13, BOOL, candidacy, asks_to_yield, "asks_to_yield", .level = 5),
+    FIELD(14, BOOL, candidacy, preempts, "preempts", .level = FORMER_LEVEL),
 };
 const struct record election_candidacy_record = RECORD("candidate_row", candidacy, candidacy_fields);
 
@@ -67,7 +69,7 @@ const struct record election_candidacy_record = RECORD("candidate_row", candidac
 
 static bool idle(const struct election_row *row)
 {
-    return !row->leader && !row->candidates && !row->deferred;
+    return !row->leader && !row->candidates && !row->deferred && !row->former_wait;
 }
 
 static bool is_idle(struct apply *apply, struct slice name)
@@ -185,6 +187,10 @@ static void check_leader(struct election *election)
         CHECK(i == 0 || past[i].token < past[i - 1].token);
     }
     CHECK(election->row.history.count <= ELECTION_HISTORY);
+    struct former former;
+    uint64_t priority;
+    if (election_former(election, &former, &priority))
+        CHECK(!leader && former.wait == election->row.former_wait);
     if (!leader) return;
     CHECK(leader->token == election->row.token && leader->candidate.size > 0);
     CHECK(election->row.history.count == 0 || past[0].token < leader->token);
@@ -211,7 +217,7 @@ static void check_candidates(struct election *election)
         CHECK(!election->row.leader || election->row.leader->lease != candidacy.lease);
     }
     CHECK(count == election->row.candidates && count <= ELECTION_CANDIDATES_MAX);
-    CHECK(election->row.leader || !count || election->row.deferred);
+    CHECK(election->row.leader || !count || election->row.deferred || election->row.former_wait);
 }
 
 void election_check(struct rows *rows, struct arena *arena)

@@ -53,6 +53,7 @@ struct resign_args {
     uint64_t token;
     uint64_t request; /* The entry whose undelivered grant is rolled back (undo_args), or 0. */
     uint64_t reason;  /* END_CLIENT_GONE if the client's node ends the term, or 0 if the leader resigns. */
+    bool dropped;     /* The connection of a hold stream has closed, but its leader may still be working. */
 };
 static const struct field resign_args_fields[] = {
     FIELD(1, NAME, resign_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
@@ -62,6 +63,7 @@ static const struct field resign_args_fields[] = {
     FIELD(3, UINT, resign_args, request, "request", .flags = FIELD_HIDDEN, .level = 2),
     FIELD(4, CHOICE, resign_args, reason, "reason", .flags = FIELD_HIDDEN, .level = 3,
           .choices = end_reason_choices),
+    FIELD(5, BOOL, resign_args, dropped, "dropped", .flags = FIELD_HIDDEN, .level = FORMER_LEVEL),
 };
 const struct record election_resign_record = RECORD("election_resign_args", resign_args, resign_args_fields);
 
@@ -97,6 +99,10 @@ void election_resign(struct apply *apply, const void *arguments)
     const struct resign_args *args = arguments;
     struct election election;
     election_load(&election, apply, args->name);
+    if (!args->request && !args->dropped && election_former_resigns(&election, args->token)) {
+        election_advance(&election);
+        election_save(&election);
+    }
     if (has_resigned(&election, args->token)) {
         answer_resign(&election, args->token);
         return;
@@ -105,7 +111,10 @@ void election_resign(struct apply *apply, const void *arguments)
     answer_resign(&election, args->token);
     if (args->request && !take_back(&election, args->request)) return;
     bool gone = args->request || args->reason;
-    election_end_term(&election, gone ? END_CLIENT_GONE : END_RELEASED, slice_of(NULL, 0));
+    if (args->dropped && former_must_wait(apply, 0))
+        election_take_away(&election, END_CLIENT_GONE, slice_of(NULL, 0));
+    else
+        election_end_term(&election, gone ? END_CLIENT_GONE : END_RELEASED, slice_of(NULL, 0));
     election_advance(&election);
     election_save(&election);
 }
@@ -135,6 +144,7 @@ const struct grant_kind election_grant_kind = {
     .is_current = term_is_current,
     .undo = ELECTION_RESIGN_CODE,
     .undo_args = undo_term,
+    .dropped = GRANT_AT(resign_args, dropped),
 };
 
 /* --- proclaim --- */
@@ -214,6 +224,7 @@ void election_renewed(struct apply *apply, const void *arguments, const struct r
         election_refuse(&election, OUTCOME_LEASE_OVER, 0);
         return;
     }
+    if (!leads(&election, apply, args->name, args->token)) return; /* The lease has outlived the term. */
     struct renew_result *result = arena_alloc(apply->arena, sizeof *result);
     *result = (struct renew_result){args->name,
                                     args->token,
@@ -284,23 +295,28 @@ void election_transfer(struct apply *apply, const void *arguments)
 
 struct break_args {
     struct slice name, reason;
+    uint64_t assume_dead;
 };
 static const struct field break_fields[] = {
     FIELD(1, NAME, break_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
           .about = "Name of the election."),
     FIELD(2, TEXT, break_args, reason, "reason", .max = 255,
           .about = "Explanation to record in the election's history."),
+    ASSUME_DEAD_FIELD(3, break_args,
+                      "Whether the leader or former leader has stopped, so that the next candidate does not "
+                      "wait for it (default: false)."),
 };
 const struct record election_break_record = RECORD("election_break", break_args, break_fields);
 
 struct broken {
     struct slice name, candidate;
-    uint64_t token;
+    uint64_t token, former_wait;
 };
 static const struct field broken_fields[] = {
     FIELD(1, NAME, broken, name, "name", .about = "Name of the election."),
     FIELD(2, TEXT, broken, candidate, "candidate", .about = "Name of the former leader."),
     FIELD(3, UINT, broken, token, "token", .about = "Fencing token of the term that ended."),
+    NEXT_GRANT_FIELD(4, broken, former_wait),
 };
 const struct record election_broken_record = RECORD("election_broken", broken, broken_fields);
 
@@ -310,14 +326,24 @@ void election_break(struct apply *apply, const void *arguments)
     struct election election;
     election_load(&election, apply, args->name);
     const struct term *leader = election.row.leader;
-    if (!leader) {
+    if (!leader && !election.row.former_wait) {
         election_refuse(&election, OUTCOME_NOBODY_LEADS, 0);
         return;
     }
+    bool waits = former_must_wait(apply, args->assume_dead);
+    if (leader && waits) election_take_away(&election, END_BROKEN, args->reason);
+    if (leader && !waits) election_end_term(&election, END_BROKEN, args->reason);
+    if (!waits) election_former_remove(&election);
+    const struct term_past *ended = election.row.history.items;
     struct broken *result = arena_alloc(apply->arena, sizeof *result);
-    *result = (struct broken){args->name, leader->candidate, leader->token};
+    *result = (struct broken){args->name, ended->candidate, ended->token, election.row.former_wait};
     apply_answer(apply, OUTCOME_OK, &election_broken_record, result);
-    election_end_term(&election, END_BROKEN, args->reason);
     election_advance(&election);
     election_save(&election);
+}
+
+bool election_break_starts_lease(const void *arguments)
+{
+    const struct break_args *args = arguments;
+    return args->assume_dead != ASSUME_DEAD;
 }

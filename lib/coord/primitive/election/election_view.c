@@ -158,15 +158,14 @@ static const struct field held_fields[] = {
     FIELD(1, NAME, view, name, "name", .about = "Name of the election."),
     FIELD(2, RECORD, view, leader, "leader", .record = &leader_record,
           .about = "Current leader, or null if there is none."),
-    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL,
-          .about =
-              "Fencing token of the latest leader, or null if there has been none. It was not granted to "
-              "this request, so do not use it."),
+    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL | FIELD_OF_HOLDER,
+          .about = "Always null, because this request was granted nothing."),
     FIELD(4, UINT, view, row.candidates, "candidates", .about = "Number of waiting candidates."),
     FIELD(5, UINT, view, position, "position", .flags = FIELD_NULL,
           .about = "Position of the request's lease in the queue, starting at 1; null if it is not waiting."),
     FIELD(6, RECORD, view, ended, "ended", .level = 3, .record = &past_record,
           .about = "How the term with the given token ended, if it is among the election's last 16 terms."),
+    NEXT_GRANT_FIELD(7, view, row.former_wait),
 };
 const struct record election_held_record = RECORD("election_held", view, held_fields);
 
@@ -226,6 +225,7 @@ static const struct field view_fields[] = {
     FIELD(7, UINT, view, row.revision, "revision", .about = "Revision at which the election last changed."),
     FIELD(8, RECORD, view, yield, "yield", .level = 3, .record = &lease_yield_record,
           .about = "Pending request that the leader resign, or null."),
+    NEXT_GRANT_FIELD(9, view, row.former_wait),
 };
 const struct record election_view_record = RECORD("election", view, view_fields);
 
@@ -270,6 +270,7 @@ static const struct field item_fields[] = {
           .about = "Fencing token of the latest term, or null if there has been none."),
     FIELD(4, UINT, view, row.candidates, "candidates", .about = "Number of waiting candidates."),
     FIELD(5, UINT, view, row.revision, "revision", .about = "Revision at which the election last changed."),
+    NEXT_GRANT_FIELD(6, view, row.former_wait),
 };
 static const struct record item_record = RECORD("election_item", view, item_fields);
 static const struct field list_fields[] = {PAGE_FIELDS("elections", item_record, "Elections in name order.")};

@@ -38,6 +38,7 @@
 #define COORDD_COORD_PRIMITIVE_GROUP_H
 
 #include "coord/event.h"
+#include "coord/grant/former.h"
 #include "coord/lease/lease.h"
 #include "coord/object/object.h"
 #include "coord/primitive/group/contract/group_choices.h"
@@ -175,6 +176,7 @@ struct member {
     bool starting;         /* Its health has been "fail" since it joined. */
     bool stalled;          /* Its health is "fail" because its program is blocked. */
     uint64_t sticky;       /* An enum sticky if its drain outlasts restarts, or 0. */
+    uint64_t former_wait;  /* The `wait` of an earlier process with this ID (group_formers.h), or 0. */
     const struct caller *caller; /* The credential that joined or last updated it; NULL is never checked. */
 };
 

@@ -25,6 +25,7 @@ struct deletion {
     const struct caller *by;
     struct slice fence_lock, fence_election;
     uint64_t fence_token;
+    bool passes_no_guard;
 };
 static const struct field fields[] = {
     FIELD(1, BYTES, deletion, rest.prefix, "prefix"),
@@ -36,6 +37,7 @@ static const struct field fields[] = {
     FIELD(7, TEXT, deletion, fence_lock, "fence_lock"),
     FIELD(8, TEXT, deletion, fence_election, "fence_election"),
     FIELD(9, UINT, deletion, fence_token, "fence_token"),
+    FIELD(10, BOOL, deletion, passes_no_guard, "passes_no_guard", .level = 11),
 };
 static const struct record record = RECORD("kv_deletion", deletion, fields);
 
@@ -92,7 +94,8 @@ void kv_deletion_begin(struct apply *apply, const struct kv_delete_prefix_args *
                                 .by = access_caller_to_store(apply),
                                 .fence_lock = apply->fence.lock,
                                 .fence_election = apply->fence.election,
-                                .fence_token = apply->fence.token};
+                                .fence_token = apply->fence.token,
+                                .passes_no_guard = apply->fence.passes_no_guard};
     if (is_guarded(apply, deletion.rest.from, deletion.rest.to)) return;
     if (apply->requested) txn_note(apply, apply->requested, &(struct answer){.outcome = OUTCOME_OK});
     continue_later(apply, &deletion);
@@ -139,6 +142,7 @@ static const char *plan_step(const struct apply *apply, const struct deletion *d
     reading.caller = access_stored_caller(apply->arena, deletion->by);
     reading.fence.lock = deletion->fence_lock;
     reading.fence.election = deletion->fence_election;
+    reading.fence.passes_no_guard = deletion->passes_no_guard;
     if (!access_admits(&reading, kv_operation(KV_OP_DELETE_PREFIX), &deletion->rest))
         return "the caller has lost its permission";
     if (deletion->fence_lock.size && !fence_is_current(&reading, deletion->fence_lock, deletion->fence_token))

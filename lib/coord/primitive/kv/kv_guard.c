@@ -70,7 +70,9 @@ bool kv_guarded(struct apply *apply, struct slice key)
     if (!longest(apply, key, &prefix)) return false;
     CHECK(load(apply, prefix, &row));
     struct slice given = apply->fence.election.size ? (struct slice){0} : apply->fence.lock;
-    if (slice_equal(given, row.lock) && slice_equal(apply->fence.election, row.election)) return false;
+    if (!apply->fence.passes_no_guard && slice_equal(given, row.lock) &&
+        slice_equal(apply->fence.election, row.election))
+        return false;
     struct kv_refusal *facts = arena_alloc(apply->arena, sizeof *facts);
     *facts = (struct kv_refusal){.key = arena_copy(apply->arena, key),
                                  .guard = arena_copy(apply->arena, prefix),

@@ -23,6 +23,7 @@
  *    most once, and further grants are deferred to later entries.
  * 2. The holders are compatible: there is one exclusive holder, or all are shared, or the sum of their
  *    permits (`used`) is at most `limit`.
+ *    Former holders count like holders.
  * 3. Only a transfer or a takeover grants a lock out of queue order. The first waiter is incompatible with
  *    the holders, unless its grant is deferred.
  * 4. Leases do not wait for each other in a cycle, within the search limits of lock_deadlock.c.
@@ -32,6 +33,7 @@
 #ifndef COORDD_COORD_PRIMITIVE_LOCK_H
 #define COORDD_COORD_PRIMITIVE_LOCK_H
 
+#include "coord/grant/former.h"
 #include "coord/lease/lease.h"
 #include "coord/primitive/lock/contract/lock_attributes.h"
 #include "coord/object/object.h"
@@ -83,6 +85,8 @@ struct lock_row {
     bool deferred;     /* A grant has been deferred to a later entry. */
     uint64_t yield_ms; /* When the holders were asked to yield the lock, or 0 if they were not. */
     struct slice yield_owner, yield_reason;
+    /* The former holders (grant/former.h): their number, their permits and the mode that they share. */
+    uint64_t formers, former_permits, former_mode;
     struct slice history; /* The most recent holds, encoded. lock_history decodes them. */
 };
 
@@ -151,6 +155,11 @@ struct lock {
     bool exists;  /* The lock has a row. */
     bool changed; /* The row must be saved. */
 };
+
+static inline struct former_object lock_formers(const struct lock *lock)
+{
+    return (struct former_object){.primitive = LOCK_CODE, .name = lock->name};
+}
 
 extern const struct primitive lock_primitive;
 

@@ -24,6 +24,12 @@ static void feed(struct arena *arena, const void *args, struct watch_request *re
     .on = (objects)
 
 enum { CONNECT, RENEW, WRITE, RELEASE, READ, FEED };
+static bool opens_session(const void *arguments)
+{
+    const struct znode_connect_args *args = arguments;
+    return !args->session;
+}
+
 static const struct operation operations[] = {
     [CONNECT] = {.code = 460,
                  .name = "znode.connect",
@@ -33,6 +39,7 @@ static const struct operation operations[] = {
                  .args = &znode_connect_record,
                  .result = &znode_connected_record,
                  .apply = znode_connect,
+                 .starts_lease = opens_session,
                  .about = "Opens a ZooKeeper session, or moves one to a new connection.",
                  .outcomes = "ok lease_over znode_conflict"},
     [RENEW] = {.code = 461,

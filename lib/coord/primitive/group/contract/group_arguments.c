@@ -36,6 +36,9 @@ static const struct field delete_fields[] = {
     GROUP_NAME_FIELD(group_delete_args),
     FIELD(2, BOOL, group_delete_args, force, "force",
           .about = "Delete the group even if it has alive or suspect members. Their memberships end."),
+    ASSUME_DEAD_FIELD(3, group_delete_args,
+                      "Whether the members have stopped, so that their attachments and a new group with this "
+                      "name do not wait for them (default: false)."),
 };
 const struct record group_delete_record = RECORD("group_delete", group_delete_args, delete_fields);
 
@@ -101,8 +104,10 @@ static const struct field join_fields[] = {
                    "new membership starts."),
     FIELD(11, CHOICE, group_join_args, on_conflict, "on_conflict", .initial = OBJECT_TAKEOVER,
           .choices = object_conflict_choices,
-          .about = "What happens if a member with this ID is alive: `takeover` replaces it, and `reject` "
-                   "fails with `member_alive`."),
+          .about = "What happens if a member with this ID is alive. Without it, this process replaces that "
+                   "member, but gets its leadership and shards only when it has left or its time has ended. "
+                   "`takeover` declares it dead and skips that wait. `reject` fails with `member_alive`.",
+          .flags = FIELD_DEFAULTED),
     FIELD(12, CHOICE, group_join_args, health, "initial_health", .level = 5, .choices = member_health_choices,
           .about =
               "Health with which a new membership starts. The default is `pass`. With `fail`, the member "
@@ -112,6 +117,11 @@ static const struct field join_fields[] = {
           .about =
               "Set this when the process has kept running since its previous membership ended. The member "
               "then gets no probation, and its drain continues. It cannot be combined with `token`."),
+    ASSUME_DEAD_FIELD(14, group_join_args,
+                      "Whether earlier processes with this ID have stopped, so that nothing waits for them. "
+                      "With `token`, it ends a wait that has begun."),
+    FIELD(15, BOOL, group_join_args, default_on_conflict, "default_on_conflict", .level = FORMER_LEVEL,
+          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
 };
 const struct record group_join_record = RECORD("group_join", group_join_args, join_fields);
 
@@ -125,6 +135,9 @@ static const struct field leave_fields[] = {
     FIELD(5, BOOL, group_leave_args, failed, "failed", .level = 7,
           .about = "Report that the service has crashed, so that the member becomes `failed` instead of "
                    "`left`. It cannot be combined with `force`."),
+    ASSUME_DEAD_FIELD(6, group_leave_args,
+                      "With `force`, whether the member has stopped, so that its leadership, shards and "
+                      "attachments pass on immediately (default: false)."),
 };
 const struct record group_leave_record = RECORD("group_leave", group_leave_args, leave_fields);
 

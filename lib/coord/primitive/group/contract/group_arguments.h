@@ -20,6 +20,7 @@ extern const struct record group_list_args_record;
 struct group_delete_args {
     struct slice group;
     bool force;
+    uint64_t assume_dead;
 };
 extern const struct record group_delete_record;
 
@@ -47,14 +48,15 @@ extern const struct record group_member_record;
 struct group_join_args {
     struct slice group, id, address, zone, version, meta;
     struct list tags;
-    uint64_t weight, ttl_ms, token, on_conflict, health;
+    uint64_t weight, ttl_ms, token, on_conflict, health, assume_dead;
     bool resume;
+    bool default_on_conflict; /* The request did not set on_conflict. */
 };
 extern const struct record group_join_record;
 
 struct group_leave_args {
     struct slice group, id;
-    uint64_t token;
+    uint64_t token, assume_dead;
     bool force, failed;
 };
 extern const struct record group_leave_record;

@@ -7,9 +7,8 @@ static const struct field refused_fields[] = {
     FIELD(2, TEXT, group_refused, id, "id", .flags = FIELD_NULL, .about = "ID of the member."),
     FIELD(3, CHOICE, group_refused, state, "state", .choices = member_shown_choices,
           .about = "Current state of the member."),
-    FIELD(4, UINT, group_refused, token, "token", .flags = FIELD_NULL,
-          .about = "Fencing token of the process that last joined with this ID. It was not granted to this "
-                   "request, so do not use it."),
+    FIELD(4, UINT, group_refused, token, "token", .flags = FIELD_NULL | FIELD_OF_HOLDER,
+          .about = "Always null, because this request was granted nothing."),
     FIELD(5, TIME, group_refused, since_ms, "since",
           .about = "Time at which the member entered its current state."),
     FIELD(6, UINT, group_refused, members, "members",
@@ -36,6 +35,7 @@ static const struct field joined_fields[] = {
     FIELD(9, BOOL, group_joined, replaced, "replaced", .flags = FIELD_HIDDEN, .level = 6),
     FIELD(10, UINT, group_joined, cluster_level, "cluster_level", .flags = FIELD_NULL, .level = 7,
           .about = "Cluster feature level, which shows which parameters the member can use."),
+    NEXT_GRANT_FIELD(11, group_joined, former_wait),
 };
 const struct record group_joined_record = RECORD("group_member_joined", group_joined, joined_fields);
 

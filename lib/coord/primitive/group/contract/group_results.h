@@ -15,7 +15,7 @@ extern const struct record group_refused_record;
 
 struct group_joined { /* The result of group.join and group.drain. */
     struct slice group, id;
-    uint64_t token, lease, state, ttl_ms, heartbeat_ms, expires_in_ms, cluster_level;
+    uint64_t token, lease, state, ttl_ms, heartbeat_ms, expires_in_ms, cluster_level, former_wait;
     bool replaced; /* An earlier member with this ID had details. The API warns if the join had none. */
 };
 extern const struct record group_joined_record;

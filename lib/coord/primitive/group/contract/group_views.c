@@ -43,6 +43,7 @@ static const struct field group_fields[] = {
     FIELD(19, UINT, group_view, unhealthy, "unhealthy", .level = 7,
           .about = "Number of alive members that have the health `fail`, are ejected or are half-open. "
                    "Draining members do not count."),
+    NEXT_GRANT_FIELD(20, group_view, former_wait),
 };
 const struct record group_view_record = RECORD("group", group_view, group_fields);
 
@@ -126,6 +127,7 @@ static const struct field member_fields[] = {
           .about = "Whether the member has not been healthy since it joined, so that it receives no work."),
     FIELD(32, TEXT, member_view, said.health_reason, "health_reason", .flags = FIELD_NULL, .level = 8,
           .about = "Reason that the member gave with its latest health report, or null if it gave none."),
+    NEXT_GRANT_FIELD(33, member_view, member.former_wait),
 };
 const struct record member_view_record = RECORD("group_member", member_view, member_fields);
 
@@ -242,6 +244,7 @@ static const struct field shard_fields[] = {
           .about = "ID of the member that the shard is moving to."),
     FIELD(6, TIME, group_shard_view, since_ms, "since",
           .about = "Time at which the shard entered its current state."),
+    NEXT_GRANT_FIELD(7, group_shard_view, former_wait),
 };
 const struct record group_shard_record = RECORD("group_shard", group_shard_view, shard_fields);
 

@@ -11,7 +11,7 @@ struct group_view {
     struct slice group;
     struct group_row row;
     const struct group_config *config;
-    uint64_t eligible, unhealthy;
+    uint64_t eligible, unhealthy, former_wait;
 };
 extern const struct record group_view_record;
 extern const struct record group_list_record;
@@ -71,7 +71,7 @@ extern const struct record group_history_record;
 
 struct group_shard_view {
     struct slice owner, next;
-    uint64_t number, token, state, since_ms;
+    uint64_t number, token, state, since_ms, former_wait;
 };
 extern const struct record group_shard_record;
 

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "coord/primitive/group/rows/broadcast_row.h"
+#include "coord/primitive/group/rows/group_formers.h"
 #include "coord/primitive/group/rows/group_row.h"
 #include "coord/primitive/group/rows/group_tags.h"
 #include "coord/primitive/group/rows/group_totals.h"
@@ -34,6 +35,7 @@ static void group_shards_check(struct group *group, struct group_totals *totals)
         CHECK(shard_get(group, number, &shard) && shard.number == number);
         CHECK((shard.owner.size == 0) == (shard.state == SHARD_FREE));
         CHECK((shard.next.size != 0) == (shard.state == SHARD_REVOKING));
+        CHECK(shard.state == SHARD_FREE || !shard_former_wait(group, number));
         if (shard.owner.size) check_owner(group, &shard);
         free += shard.state == SHARD_FREE;
         moving += shard.state == SHARD_REVOKING;
@@ -154,9 +156,9 @@ static void check_leader(struct group *group)
     if (leader.size) {
         CHECK(member_get(group, leader, &member) && member.lease && !member.draining);
         CHECK(member.token <= group->row.leader_token);
-        CHECK(!group->row.leader_timer_ms);
+        CHECK(!group->row.leader_timer_ms && !group_former_wait(group, FORMER_LEADER));
     } else if (group->config.leader && !group->row.leader_timer_ms && !group->row.former.size &&
-               member_next(group, MEMBER_ALIVE, &from, &member)) {
+               !group_former_wait(group, FORMER_LEADER) && member_next(group, MEMBER_ALIVE, &from, &member)) {
         CHECK(!may_lead(group, &member));
     }
 }
@@ -227,7 +229,7 @@ static void check_leases(struct apply *apply, uint64_t members)
     uint64_t count = 0;
     while (row_next(apply, &from, 1, &key, lease_row_record, &lease))
         count += lease.kind == LEASE_MEMBER &&
-                 (!lease.ending || group_member_of_lease(apply, lease.id, &name, &id));
+                 ((!lease.ending && !lease.taken) || group_member_of_lease(apply, lease.id, &name, &id));
     CHECK(count == members);
 }
 

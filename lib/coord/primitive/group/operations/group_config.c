@@ -16,6 +16,7 @@
 #include "coord/primitive/group/transitions/group_broadcast.h"
 #include "coord/primitive/group/transitions/group_event.h"
 #include "coord/primitive/group/transitions/group_forget.h"
+#include "coord/primitive/group/transitions/group_former.h"
 #include "coord/primitive/group/transitions/group_guard.h"
 #include "coord/primitive/group/transitions/group_guard_rounds.h"
 #include "coord/primitive/group/transitions/group_leader.h"
@@ -32,7 +33,9 @@ void group_put(struct apply *apply, const void *arguments)
     group_load(&group, apply, args->group);
     bool made = !group.exists, deals_anew = args->config.shards != group.config.shards;
     if (!object_settings_match(apply, args->if_match, group.row.set_revision, group.row.revision)) return;
-    if (deals_anew && group.row.shards != group.row.shards_free) {
+    bool in_use = group.row.shards != group.row.shards_free ||
+                  (deals_anew && group.row.shards && group_former_wait(&group, FORMER_SHARD));
+    if (deals_anew && in_use) {
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_EMPTY,
                      slice_text(DETAIL(apply, OLD_SHARDS_OWNED,
                                        "shards cannot be changed while members own shards; keep the current "
@@ -102,15 +105,43 @@ static bool rejects_large_delete(struct group *group, uint64_t up)
     return true;
 }
 
+static void take_away_members(struct group *group)
+{
+    static const enum member_state up_states[] = {MEMBER_ALIVE, MEMBER_SUSPECT};
+    struct member member;
+    for (size_t i = 0; i < 2; i++) {
+        struct key from = member_first(group->name, up_states[i], slice_of(NULL, 0));
+        while (member_next(group, up_states[i], &from, &member))
+            member_take_away(group, &member, END_RELEASED);
+    }
+}
+
+/* Responds to a deletion, and ends the waits if the request declares the members dead. */
+static void answer_deletion(struct group *group, const struct group_delete_args *args)
+{
+    if (former_is_declared_dead(group->apply, args->assume_dead))
+        former_processes_end(group->apply, (struct former_processes){.group = group->name});
+    former_answer(group->apply, group_former_wait(group, FORMER_MEMBER), slice_of(NULL, 0));
+}
+
 void group_delete(struct apply *apply, const void *arguments)
 {
     const struct group_delete_args *args = arguments;
     struct group group;
-    if (!group_require(&group, apply, args->group)) return;
+    group_load(&group, apply, args->group);
+    if (!group.exists && args->assume_dead == ASSUME_DEAD && group_former_wait(&group, FORMER_MEMBER)) {
+        answer_deletion(&group, args);
+        return;
+    }
+    if (!group.exists) {
+        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
+        return;
+    }
     uint64_t up = group.row.counts[MEMBER_ALIVE] + group.row.counts[MEMBER_SUSPECT];
     if (!args->force && up) {
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_EMPTY, slice_of(NULL, 0));
     } else if (!rejects_large_delete(&group, up)) {
+        if (former_must_wait(apply, args->assume_dead)) take_away_members(&group);
         group.config.leader = false;
         group.config.shards = 0;
         group_shards_forget(&group);
@@ -119,7 +150,7 @@ void group_delete(struct apply *apply, const void *arguments)
         group_broadcasts_forget(&group);
         group_emit(&group, NULL, GROUP_REMOVED);
         group_remove(&group);
-        apply_answer(apply, OUTCOME_NOTHING, NULL, NULL);
+        answer_deletion(&group, args);
     }
 }
 

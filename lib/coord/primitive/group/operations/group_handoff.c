@@ -10,8 +10,18 @@
 #include "coord/primitive/group/rows/member_row.h"
 #include "coord/primitive/group/rows/rendezvous.h"
 #include "coord/primitive/group/rows/shard_row.h"
+#include "coord/primitive/group/transitions/group_former.h"
 #include "coord/primitive/group/transitions/group_leader.h"
 #include "coord/primitive/group/transitions/group_shard.h"
+
+/* Handles the acknowledgment of a process whose membership was taken away. */
+static void note_former_stop(struct group *group, struct former_object object, uint64_t token)
+{
+    struct former former;
+    if (!former_reports_stop(group->apply, object, token, &former)) return;
+    group_former_gone(group, &former);
+    group_save(group);
+}
 
 /* A late or repeated acknowledgement changes nothing, because that term has already ended. The current
  * leader's is rejected: it was not asked to stop, and would be chosen again. */
@@ -30,18 +40,21 @@ void group_leader_ack(struct apply *apply, const void *arguments)
             group_former_stopped(&group);
             group_save(&group);
         }
+        note_former_stop(&group, group_formers(apply, args->group, FORMER_LEADER), args->token);
         apply_answer(apply, OUTCOME_OK, &group_view_record, group_view_of(&group));
     }
 }
 
-static struct group_shard_view view_of(const struct shard *shard)
+static struct group_shard_view view_of(const struct group *group, const struct shard *shard)
 {
-    return (struct group_shard_view){.owner = shard->owner,
-                                     .next = shard->next,
-                                     .number = shard->number,
-                                     .token = shard->token,
-                                     .state = shard->state,
-                                     .since_ms = shard->since_ms};
+    return (struct group_shard_view){
+        .owner = shard->owner,
+        .next = shard->next,
+        .number = shard->number,
+        .token = shard->token,
+        .state = shard->state,
+        .since_ms = shard->since_ms,
+        .former_wait = shard->state == SHARD_FREE ? shard_former_wait(group, shard->number) : 0};
 }
 
 static bool is_wanted(const struct group *group, const struct group_shards_args *args,
@@ -68,7 +81,7 @@ void group_shards(struct apply *apply, const void *arguments)
                                     .revision = apply->index};
     for (uint64_t number = 0; number < group.row.shards; number++) {
         CHECK(shard_get(&group, number, &shard));
-        if (is_wanted(&group, args, &shard)) views[result->shards.count++] = view_of(&shard);
+        if (is_wanted(&group, args, &shard)) views[result->shards.count++] = view_of(&group, &shard);
     }
     apply_answer(apply, OUTCOME_OK, &group_shards_record, result);
 }
@@ -96,6 +109,7 @@ void group_shard_ack(struct apply *apply, const void *arguments)
     if (args->number >= group.row.shards) {
         group_refuse(&group, NULL, OUTCOME_SHARD_NOT_FOUND, slice_of(NULL, 0));
     } else {
+        note_former_stop(&group, shard_formers(apply, args->group, args->number), args->token);
         CHECK(shard_get(&group, args->number, &shard));
         if (shard.state != SHARD_REVOKING || shard.token != args->token) {
             refuse_ack(&group, &shard);
@@ -104,7 +118,7 @@ void group_shard_ack(struct apply *apply, const void *arguments)
         if (!group_speaks_for(&group, shard.owner)) return;
         shard_hand_over(&group, &shard);
         struct group_shard_view *view = arena_alloc(apply->arena, sizeof *view);
-        *view = view_of(&shard);
+        *view = view_of(&group, &shard);
         apply_answer(apply, OUTCOME_OK, &group_shard_record, view);
         group_save(&group);
     }

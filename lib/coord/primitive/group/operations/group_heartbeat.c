@@ -6,6 +6,7 @@
 #include "coord/primitive/group/contract/group_results.h"
 #include "coord/primitive/group/operations/group_response.h"
 #include "coord/primitive/group/rows/broadcast_row.h"
+#include "coord/primitive/group/rows/group_formers.h"
 #include "coord/primitive/group/rows/group_row.h"
 #include "coord/primitive/group/rows/group_totals.h"
 #include "coord/primitive/group/rows/member_condition.h"
@@ -158,6 +159,7 @@ void group_beats_renewed(struct apply *apply, const void *arguments, const struc
     uint64_t up = member_totals_up(&member_totals);
     struct group group = {0}; /* Consecutive items often belong to one group. */
     struct member member = {0};
+    bool has_formers = false;
     for (size_t i = 0; i < count; i++) {
         if (heartbeats[i].complaint.size)
             refused[result->refused.count++] =
@@ -168,9 +170,14 @@ void group_beats_renewed(struct apply *apply, const void *arguments, const struc
         member.ttl_ms = renewals[i].ttl_ms;
         enum outcome outcome = renewals[i].outcome;
         if (outcome == OUTCOME_OK && !renewals[i].renewed) outcome = OUTCOME_MEMBER_GONE;
+        if (outcome == OUTCOME_OK && (!group.apply || !slice_equal(group.name, heartbeats[i].group))) {
+            group_load(&group, apply, heartbeats[i].group);
+            has_formers = former_exists(apply, group_formers(apply, group.name, FORMER_MEMBER));
+        }
+        /* The lease of a membership that has just been taken away is still running. */
+        if (outcome == OUTCOME_OK && has_formers)
+            outcome = find_member(apply, &heartbeats[i], &(struct member){0});
         if (outcome == OUTCOME_OK) {
-            if (!group.apply || !slice_equal(group.name, heartbeats[i].group))
-                group_load(&group, apply, heartbeats[i].group);
             uint64_t heartbeat_ms = group_asks_in_ms(&group, &member, up);
             if (heartbeat_ms < result->heartbeat_ms) result->heartbeat_ms = heartbeat_ms;
             ok[result->ok.count++] =

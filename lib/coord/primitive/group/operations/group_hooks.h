@@ -4,6 +4,7 @@
 #define COORDD_COORD_PRIMITIVE_GROUP_HOOKS_H
 
 #include "coord/primitive/group/group.h"
+#include "coord/txn/fence.h"
 
 void group_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 /* Saves the group that group_lease_ended has left loaded. */
@@ -13,5 +14,7 @@ void group_leases_ended(struct apply *apply);
 void group_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 /* Returns the path of the member that an attachment names. */
 struct slice group_tag_path(struct apply *apply, struct slice tag);
+void group_former_ended(struct apply *apply, const struct former *former, enum end_reason reason);
+extern const struct fence_kind group_fences[];
 
 #endif

@@ -13,6 +13,7 @@
 #include "coord/primitive/group/rows/member_condition.h"
 #include "coord/primitive/group/rows/member_row.h"
 #include "coord/primitive/group/transitions/group_forget.h"
+#include "coord/primitive/group/transitions/group_former.h"
 #include "coord/primitive/group/transitions/group_state.h"
 
 /* --- join --- */
@@ -30,7 +31,8 @@ static struct group_joined *joined(struct group *group, const struct member *mem
                                     .heartbeat_ms =
                                         group_asks_in_ms(group, member, member_totals_up(&member_totals)),
                                     .expires_in_ms = member->lease,
-                                    .cluster_level = group_level_shown(group->apply)};
+                                    .cluster_level = group_level_shown(group->apply),
+                                    .former_wait = member->former_wait};
     return result;
 }
 
@@ -97,6 +99,13 @@ static void reject_full(struct group *group)
     group_refuse(group, NULL, OUTCOME_GROUP_FULL, detail);
 }
 
+/* An explicit on_conflict=takeover is a declaration too. */
+static uint64_t assumes_dead(const struct group_join_args *args)
+{
+    bool takes_over = !args->token && args->on_conflict == OBJECT_TAKEOVER && !args->default_on_conflict;
+    return !args->assume_dead && takes_over ? ASSUME_DEAD : args->assume_dead;
+}
+
 static void join_anew(struct group *group, struct member *member, bool known,
                       const struct group_join_args *args)
 {
@@ -116,6 +125,9 @@ static void join_anew(struct group *group, struct member *member, bool known,
         bool had_details =
             known && (member->address.size || member->zone.size || member->version.size ||
                       member->meta.size || member->tags.count || member->weight != GROUP_WEIGHT_DEFAULT);
+        if (alive && former_must_wait(group->apply, assumes_dead(args)))
+            member_take_away(group, member, END_TRANSFERRED);
+        if (!known) member->former_wait = member_former_wait(group, args->id);
         member->id = args->id;
         member->ttl_ms = args->ttl_ms ? args->ttl_ms : group->config.ttl_ms;
         member->caller = NULL;
@@ -141,6 +153,24 @@ static bool find_or_forget(struct group *group, struct slice id, struct member *
     return false;
 }
 
+/* Ends the earlier processes of a member that has just received its response, unless that is an error. */
+static void end_wait(struct apply *apply, const struct group_join_args *args)
+{
+    struct answer *answer = apply->answers.last;
+    if (answer->shape != &group_joined_record) return;
+    former_processes_end(apply, (struct former_processes){args->group, args->id, .own = true});
+    struct group_joined *result = arena_alloc(apply->arena, sizeof *result);
+    *result = *(const struct group_joined *)answer->data;
+    result->former_wait = former_wait(apply, member_formers(apply, args->group, args->id));
+    answer->data = result;
+}
+
+bool group_join_starts_lease(const void *arguments)
+{
+    const struct group_join_args *args = arguments;
+    return !args->token;
+}
+
 void group_join(struct apply *apply, const void *arguments)
 {
     const struct group_join_args *args = arguments;
@@ -164,6 +194,7 @@ void group_join(struct apply *apply, const void *arguments)
         join_anew(&group, &member, known, args);
     }
     group_save(&group);
+    if (member.former_wait && former_is_declared_dead(apply, assumes_dead(args))) end_wait(apply, args);
 }
 
 /* --- leave --- */
@@ -181,12 +212,26 @@ bool group_leave_manages(const void *args)
     return ((const struct group_leave_args *)args)->force;
 }
 
-static void remove_member(struct group *group, struct member *member)
+static void remove_member(struct group *group, struct member *member, bool waits)
 {
     bool failed = member->state == MEMBER_FAILED && rule_holds(group->apply, RULE_FAILED_MEMBERS_REMOVED);
     if (!failed && !member_is_up(member->state)) return;
+    if (waits) member_take_away(group, member, END_RELEASED);
     member_enter(group, member, MEMBER_LEFT, MEMBER_REMOVED);
     if (failed) group_forget_refresh(group);
+}
+
+static void force_leave(struct group *group, struct member *member, const struct group_leave_args *args)
+{
+    struct apply *apply = group->apply;
+    bool waits = former_must_wait(apply, args->assume_dead);
+    if (!waits) former_answer(apply, 0, slice_of(NULL, 0));
+    remove_member(group, member, waits);
+    group_save(group);
+    if (waits)
+        former_answer(apply, member->former_wait, slice_of(NULL, 0));
+    else
+        former_processes_end(apply, (struct former_processes){.group = args->group, .id = args->id});
 }
 
 /* A member that is over already has left, if that was its token. */
@@ -199,6 +244,10 @@ void group_leave(struct apply *apply, const void *arguments)
         apply_invalid(apply, SLICE("failed cannot be combined with force; pass token, or use group.fail"));
         return;
     }
+    /* An earlier process reports in this way that it has stopped. */
+    if (!args->force && args->token)
+        former_processes_end(apply,
+                             (struct former_processes){args->group, args->id, args->token, .own = true});
     group_load(&group, apply, args->group);
     if (!member_find(&group, args->id, &member)) {
         enum outcome outcome = group.exists ? OUTCOME_MEMBER_UNKNOWN : OUTCOME_GROUP_NOT_FOUND;
@@ -209,11 +258,13 @@ void group_leave(struct apply *apply, const void *arguments)
         group_refuse(&group, &member, OUTCOME_MEMBER_FENCED, slice_of(NULL, 0));
         return;
     }
-    if (args->force ? !may_manage(apply, args->group, args->id) : !lease_is_own(apply, member.lease)) return;
+    if (args->force) {
+        if (may_manage(apply, args->group, args->id)) force_leave(&group, &member, args);
+        return;
+    }
+    if (!lease_is_own(apply, member.lease)) return;
     apply_answer(apply, OUTCOME_NOTHING, NULL, NULL);
-    if (args->force)
-        remove_member(&group, &member);
-    else if (member_is_up(member.state))
+    if (member_is_up(member.state))
         member_enter(&group, &member, args->failed ? MEMBER_FAILED : MEMBER_LEFT,
                      args->failed ? MEMBER_CRASHED : MEMBER_LEAVES);
     group_save(&group);
@@ -286,13 +337,17 @@ void group_fail(struct apply *apply, const void *arguments)
     struct member member;
     group_load(&group, apply, args->group);
     bool known = member_find(&group, args->id, &member);
-    if (known && member.guarded && (!args->token || args->token == member.token)) {
+    struct former_processes earlier = {args->group, args->id, args->token, .own = false};
+    bool is_selected = known && (!args->token || args->token == member.token);
+    if (!(is_selected && member_is_up(member.state)) && former_processes_exist(apply, earlier)) {
         apply_answer(apply, OUTCOME_NOTHING, NULL, NULL);
-    } else {
-        uint64_t token = args->token || !known ? args->token : member.token;
-        if (!group_member_is(&group, args->id, token, &member)) return;
-        apply_answer(apply, OUTCOME_NOTHING, NULL, NULL);
+        former_processes_end(apply, earlier);
+        return;
     }
+    uint64_t token = args->token || !known ? args->token : member.token;
+    if (!(is_selected && member.guarded) && !group_member_is(&group, args->id, token, &member)) return;
+    apply_answer(apply, OUTCOME_NOTHING, NULL, NULL);
     member_enter(&group, &member, MEMBER_FAILED, MEMBER_FORCED);
     group_save(&group);
+    former_processes_end(apply, earlier);
 }

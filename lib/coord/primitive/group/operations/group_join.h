@@ -6,6 +6,7 @@
 #include "coord/primitive/group/group.h"
 
 extern const struct grant_kind group_grant_kind;
+bool group_join_starts_lease(const void *arguments);
 void group_join(struct apply *apply, const void *arguments);
 void group_leave(struct apply *apply, const void *arguments);
 void group_drain(struct apply *apply, const void *arguments);

@@ -118,13 +118,14 @@ static const struct operation operations[] = {
                    .effect = EFFECT_NEUTRAL,
                    .args = &group_delete_record,
                    .refusal = &group_refused_record,
+                   .result = &former_wait_record,
                    .apply = group_delete,
                    .touches = touches_members,
                    .about = "Deletes a group with its members, shards and broadcasts.",
                    .description =
                        "The request fails if the group has alive or suspect members, unless `force` is set. "
                        "Even with `force`, it fails if there are more than 1,000 such members.",
-                   .outcomes = "nothing group_not_found group_not_empty"},
+                   .outcomes = "nothing ok group_not_found group_not_empty"},
     [OP_JOIN] =
         {.code = 184,
          .name = "group.join",
@@ -140,6 +141,7 @@ static const struct operation operations[] = {
          .refusal = &group_refused_record,
          .shown = &member_view_record,
          .apply = group_join,
+         .starts_lease = group_join_starts_lease,
          .grant = &group_grant_kind,
          .about = "Adds a member to a group, or updates a member's details.",
          .description =
@@ -158,12 +160,13 @@ static const struct operation operations[] = {
          .effect = EFFECT_ENDS,
          .args = &group_leave_record,
          .refusal = &group_refused_record,
+         .result = &former_wait_record,
          .apply = group_leave,
          .manages = group_leave_manages,
          .about = "Ends a membership, by default without counting a failure.",
          .description =
              "Everything that is attached to the member's lease is released. The response has no body.",
-         .outcomes = "nothing group_not_found member_unknown member_fenced senseless"},
+         .outcomes = "nothing ok group_not_found member_unknown member_fenced senseless"},
     [OP_HEARTBEAT] = {.code = 186,
                       .name = "group.heartbeat",
                       .may = MAY_USE,
@@ -594,6 +597,8 @@ const struct primitive group_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = group_lease_ended,
+    .former_ended = group_former_ended,
+    .fences = group_fences,
     .leases_ended = group_leases_ended,
     .path = group_tag_path,
     .events = group_events,

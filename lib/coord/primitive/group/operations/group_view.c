@@ -6,6 +6,7 @@
 #include "coord/primitive/group/contract/group_arguments.h"
 #include "coord/primitive/group/contract/group_views.h"
 #include "coord/primitive/group/operations/group_response.h"
+#include "coord/primitive/group/rows/group_formers.h"
 #include "coord/primitive/group/rows/group_row.h"
 #include "coord/primitive/group/rows/heartbeats_members.h"
 #include "coord/primitive/group/rows/heartbeats_state.h"
@@ -17,6 +18,13 @@
 
 /* --- groups --- */
 
+static uint64_t leader_wait(const struct group *group)
+{
+    if (group->row.leader.size || group->apply->level < FORMER_LEVEL) return 0;
+    uint64_t taken = group_former_wait(group, FORMER_LEADER);
+    return taken ? taken : group->row.former_lease;
+}
+
 static struct group_view view_of(struct group *group)
 {
     struct group_config *config = arena_alloc(group->apply->arena, sizeof *config);
@@ -24,6 +32,7 @@ static struct group_view view_of(struct group *group)
     struct group_view view = {.group = group->name, .row = group->row, .config = config};
     view.eligible = group_eligible(&group->row);
     if (rule_holds(group->apply, RULE_MEMBERS_RANKED)) view.unhealthy = group_unhealthy(&group->row);
+    view.former_wait = leader_wait(group);
     if (!view.row.leader.size) view.row.leader_token = 0;
     return view;
 }

@@ -40,6 +40,7 @@ static const struct field member_fields[] = {
     FIELD(30, BOOL, member, starting, "starting", .level = 7),
     FIELD(31, BOOL, member, stalled, "stalled", .level = 7),
     FIELD(32, UINT, member, sticky, "sticky", .level = 7),
+    FIELD(33, LEASE, member, former_wait, "former_wait", .level = FORMER_LEVEL),
 };
 static const struct record member_record = RECORD("member_row", member, member_fields);
 

@@ -1,6 +1,7 @@
 #include "coord/primitive/group/transitions/group_leader.h"
 
 #include "coord/level.h"
+#include "coord/primitive/group/rows/group_formers.h"
 #include "coord/primitive/group/rows/group_row.h"
 #include "coord/primitive/group/rows/group_tags.h"
 #include "coord/primitive/group/rows/member_row.h"
@@ -100,7 +101,7 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
 static bool find_next(struct group *group, struct slice before, struct member *member, bool *more)
 {
     struct slice incumbent = group->row.former.size ? group->row.former : before;
-    if (!group->config.leader) return false;
+    if (!group->config.leader || group_former_wait(group, FORMER_LEADER)) return false;
     if (rule_holds(group->apply, RULE_LEADER_REJOINS) && incumbent.size &&
         member_get(group, incumbent, member) && may_lead(group, member))
         return true;
@@ -119,8 +120,9 @@ static void appoint(struct group *group, const struct member *member)
     group_emit(group, member, GROUP_LEADER);
 }
 
-/* Each leader needs its own token, so a second leader in one entry is appointed by a later entry. */
-void group_leader_refresh(struct group *group)
+/* Each leader needs its own token, so a second leader in one entry is appointed by a later entry. `heir` is the ID of
+ * a member that is preferred if the group has no leader, or empty. */
+static void refresh(struct group *group, struct slice heir)
 {
     struct member member;
     struct slice before = group->row.leader;
@@ -134,12 +136,22 @@ void group_leader_refresh(struct group *group)
                  stays_leader(&member) && member.token <= group->row.leader_token;
     if (stays) return;
     if (before.size) retire(group, before);
-    bool more = false, found = find_next(group, before, &member, &more);
+    bool more = false, found = find_next(group, before.size ? before : heir, &member, &more);
     bool later = more || (found && group->row.leader_token == group->apply->index);
     bool vacant = !found && group->config.leader && !group->row.former.size;
     uint64_t retry_ms = vacant ? group->row.rescan_ms : 0;
     group_set_timer(group, GROUP_WORK_LEADER, later ? group->apply->time_ms + NEXT_ENTRY_MS : retry_ms);
     if ((found && !later) || before.size) appoint(group, found && !later ? &member : NULL);
+}
+
+void group_leader_refresh(struct group *group)
+{
+    refresh(group, slice_of(NULL, 0));
+}
+
+void group_leader_pass_on(struct group *group, struct slice id)
+{
+    refresh(group, id);
 }
 
 void group_leader_timer(struct apply *apply, struct slice name)

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "coord/budget.h"
 #include "coord/level.h"
+#include "coord/primitive/group/rows/group_formers.h"
 #include "coord/primitive/group/rows/group_row.h"
 #include "coord/primitive/group/rows/member_row.h"
 #include "coord/primitive/group/rows/ranking.h"
@@ -25,6 +26,8 @@ struct piece {
     struct shard shard;
     struct share *share; /* of its holder; NULL: that one is not eligible */
     bool moves;
+    bool
+        is_blocked; /* It is free, but its former owner may still be working. It counts for its likely next owner. */
 };
 
 struct sharing {
@@ -100,7 +103,8 @@ static void load(struct group *group, struct sharing *sharing)
     for (uint64_t number = 0; number < group->row.shards; number++) {
         struct piece *piece = &sharing->pieces[number];
         CHECK(shard_get(group, number, &piece->shard));
-        piece->share = share_of(sharing, holder_of(&piece->shard));
+        piece->is_blocked = piece->shard.state == SHARD_FREE && shard_former_wait(group, number);
+        piece->share = share_of(sharing, piece->is_blocked ? piece->shard.last : holder_of(&piece->shard));
         if (piece->share) piece->share->had++;
     }
 }
@@ -152,7 +156,8 @@ static bool stays(struct group *group, const struct piece *piece, bool makeshift
 {
     const struct shard *shard = &piece->shard;
     struct share *share = piece->share;
-    if (shard->state == SHARD_FREE) return false;
+    if (piece->is_blocked && share) share->has++;
+    if (shard->state == SHARD_FREE) return piece->is_blocked;
     if (!share) return shard->state == SHARD_OWNED && !is_to_go(group, shard->owner);
     if (share->has >= share->quota && !makeshift) return false;
     share->has++;

@@ -1,8 +1,10 @@
 #include "coord/primitive/group/transitions/group_shard.h"
 
 #include "base/check.h"
+#include "coord/lease/lease.h"
 #include "coord/level.h"
 #include "coord/primitive/group/contract/group_events.h"
+#include "coord/primitive/group/rows/group_formers.h"
 #include "coord/primitive/group/rows/group_tags.h"
 #include "coord/primitive/group/rows/member_condition.h"
 #include "coord/primitive/group/rows/member_row.h"
@@ -154,8 +156,21 @@ void group_shards_return(struct group *group, const struct member *member)
     for (uint64_t number = 0; number < group->row.shards; number++) {
         CHECK(shard_get(group, number, &shard));
         bool its = shard.state == SHARD_FREE && slice_equal(shard.last, member->id);
-        if (its && shard.token != group->apply->index) shard_give(group, &shard, member->id);
+        if (its && shard.token != group->apply->index && !shard_former_wait(group, number))
+            shard_give(group, &shard, member->id);
     }
+}
+
+void shard_pass_on(struct group *group, uint64_t number, struct slice id)
+{
+    struct shard shard;
+    struct member heir;
+    struct lease_row lease;
+    CHECK(shard_get(group, number, &shard) && shard.state == SHARD_FREE);
+    if (slice_equal(shard.last, id) && shard.token != group->apply->index && member_get(group, id, &heir) &&
+        lease_get(group->apply, heir.lease, &lease) && !heir.draining && member_has_rights(group, &heir))
+        shard_give(group, &shard, heir.id);
+    shards_sooner(group, group->apply->time_ms);
 }
 
 void shard_hand_over(struct group *group, struct shard *shard)

@@ -36,5 +36,7 @@ void group_shards_return(struct group *group, const struct member *member);
 /* Completes a revocation that the owner has acknowledged. If the next owner is no longer eligible, the
  * shard becomes free and is reassigned immediately. */
 void shard_hand_over(struct group *group, struct shard *shard);
+/* Call this when the former owner `id` of a free shard has stopped. A process that has joined with that ID inherits it. */
+void shard_pass_on(struct group *group, uint64_t number, struct slice id);
 
 #endif

@@ -75,7 +75,11 @@ static void end_lease(struct group *group, struct member *member, enum end_reaso
     if (!gone) return;
     member->lease = 0;
     lease_detach(group->apply, gone, GROUP_CODE, lease_tag(group, member));
-    if (lease_get(group->apply, gone, &lease)) lease_end(group->apply, gone, reason);
+    if (!lease_get_running(group->apply, gone, &lease)) return;
+    if (lease.taken)
+        lease_release_taken(group->apply, gone);
+    else
+        lease_end(group->apply, gone, reason);
 }
 
 static void put_on_probation(struct group *group, struct member *member)
@@ -103,7 +107,7 @@ void member_begin(struct group *group, struct member *member, enum member_reason
     bool failed = member->state == MEMBER_FAILED;
     member_remember(group, member, MEMBER_ALIVE, reason);
     if (member_is_up(member->state)) {
-        if (rule_holds(apply, RULE_SHARDS_INHERITED))
+        if (rule_holds(apply, RULE_SHARDS_INHERITED) && !lease_is_taken(apply, member->lease))
             group_shards_pass_on(group, member);
         else
             group_shards_let_go(group, member);

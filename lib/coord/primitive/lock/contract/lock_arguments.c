@@ -88,6 +88,7 @@ static const struct field release_args_fields[] = {
     FIELD(5, DURATION, lock_release_args, cooldown_ms, "cooldown", .level = 7, .max = LEASE_KEYS_TTL_MAX_MS,
           .about = "How long the lock stays unavailable after this release of an exclusive hold, so that "
                    "other hosts do not repeat a short job. It is reported as a lock delay."),
+    FIELD(6, BOOL, lock_release_args, dropped, "dropped", .flags = FIELD_HIDDEN, .level = FORMER_LEVEL),
 };
 const struct record lock_release_args_record =
     RECORD("lock_release_args", lock_release_args, release_args_fields);
@@ -132,6 +133,9 @@ static const struct field break_fields[] = {
           .about = "Explanation to record in the lock's history."),
     FIELD(3, UINT, lock_break_args, if_token, "if_token", .level = 5, .min = 1,
           .about = "Break the lock only if this is still the highest fencing token that it has granted."),
+    ASSUME_DEAD_FIELD(4, lock_break_args,
+                      "Whether the holders and former holders have stopped, so that the next grant waits "
+                      "neither for them nor for their `delay` (default: false)."),
 };
 const struct record lock_break_record = RECORD("lock_break", lock_break_args, break_fields);
 

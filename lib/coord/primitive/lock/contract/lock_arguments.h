@@ -33,6 +33,7 @@ struct lock_release_args {
     uint64_t request; /* To roll back a grant: the entry whose response was not delivered (offer.h). */
     uint64_t reason;  /* END_CLIENT_GONE if the client's node sends the command, otherwise 0. */
     uint64_t cooldown_ms;
+    bool dropped; /* The connection of a hold stream has closed, but its holder may still be working. */
 };
 extern const struct record lock_release_args_record;
 
@@ -57,7 +58,7 @@ extern const struct record lock_transfer_record;
 
 struct lock_break_args {
     struct slice name, reason;
-    uint64_t if_token;
+    uint64_t if_token, assume_dead;
 };
 extern const struct record lock_break_record;
 

@@ -121,9 +121,8 @@ static const struct field held_fields[] = {
           .about = "Mode in which the lock is held, or null if it has no holder."),
     FIELD(3, RECORD, lock_view, holder, "holder", .record = &by_record,
           .about = "Oldest current hold, or null if the lock has no holder."),
-    FIELD(4, UINT, lock_view, row.token, "token", .flags = FIELD_NULL,
-          .about = "Fencing token of the lock's latest holder. It was not granted to this request, so do not "
-                   "use it."),
+    FIELD(4, UINT, lock_view, row.token, "token", .flags = FIELD_NULL | FIELD_OF_HOLDER,
+          .about = "Always null, because this request was granted nothing."),
     FIELD(5, UINT, lock_view, row.waiters, "waiters", .about = "Number of waiters."),
     FIELD(6, UINT, lock_view, position, "position", .flags = FIELD_NULL,
           .about = "Position of the request's lease in the queue, starting at 1; null if it is not waiting."),
@@ -133,6 +132,7 @@ static const struct field held_fields[] = {
           .about = "For a deadlock, the steps of the cycle of leases that wait for each other."),
     FIELD(9, RECORD, lock_view, ended, "ended", .level = 3, .record = &past_record,
           .about = "How the hold with the given token ended, if it is among the lock's last 8 holds."),
+    NEXT_GRANT_FIELD(10, lock_view, former_wait),
 };
 const struct record lock_held_record = RECORD("lock_held", lock_view, held_fields);
 
@@ -158,6 +158,7 @@ static const struct field view_fields[] = {
     FIELD(11, UINT, lock_view, row.revision, "revision", .about = "Revision at which the lock last changed."),
     FIELD(12, RECORD, lock_view, yield, "yield", .record = &lease_yield_record,
           .about = "Pending request that the holders release the lock, or null."),
+    NEXT_GRANT_FIELD(13, lock_view, former_wait),
 };
 const struct record lock_view_record = RECORD("lock_view", lock_view, view_fields);
 
@@ -180,6 +181,7 @@ static const struct field item_fields[] = {
     FIELD(9, LIST, lock_view, waiters, "waiter_list", .flags = FIELD_ON_REQUEST, .level = 5,
           .record = &waiter_record,
           .about = "The first 100 waiters, in queue order. Present only with `waiting=true`."),
+    NEXT_GRANT_FIELD(10, lock_view, former_wait),
 };
 const struct record lock_item_record = RECORD("lock_item", lock_view, item_fields);
 
@@ -248,6 +250,7 @@ const struct record lock_renewed_record = RECORD("lock_renew", lock_renew_result
 static const struct field broken_fields[] = {
     FIELD(1, NAME, lock_break_result, name, "name", .about = "Name of the lock."),
     FIELD(2, UINT, lock_break_result, ended, "ended", .about = "Number of holds that were ended."),
+    NEXT_GRANT_FIELD(3, lock_break_result, former_wait),
 };
 const struct record lock_broken_record = RECORD("lock_broken", lock_break_result, broken_fields);
 

@@ -33,7 +33,7 @@ struct lock_cycle_step {
 struct lock_view {
     struct slice name;
     struct lock_row row;
-    uint64_t position;
+    uint64_t position, former_wait;
     const struct lock_hold_view *holder;
     const struct lock_past *ended;
     struct list cycle, holders, waiters, history;
@@ -76,7 +76,7 @@ extern const struct record lock_renewed_record;
 
 struct lock_break_result {
     struct slice name;
-    uint64_t ended;
+    uint64_t ended, former_wait;
 };
 extern const struct record lock_broken_record;
 

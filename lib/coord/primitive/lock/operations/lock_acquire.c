@@ -6,6 +6,7 @@
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/grant/offer.h"
+#include "coord/primitive/lock/transitions/lock_former.h"
 #include "coord/watch/watch.h"
 #include "coord/primitive/lock/contract/lock_arguments.h"
 #include "coord/primitive/lock/contract/lock_results.h"
@@ -178,6 +179,17 @@ static bool take_over(struct lock *lock, const struct lock_request *request)
         lock_advance(lock);
     }
     return true;
+}
+
+/* The hold to replace may have been taken away already. The request then has no claim to pass the queue. */
+static void take_over_taken(struct lock *lock, const struct lock_request *request)
+{
+    struct holder_row holder;
+    if (former_hold(lock, request, &holder) || !lock_former_take_over(lock, request->attributes.owner))
+        return;
+    lock_advance(lock);
+    lock_save(lock);
+    lock_load(lock, lock->apply, lock->name);
 }
 
 /* The common case: the request's lease does not hold the lock. Grants it, queues the request or rejects it. */
@@ -381,6 +393,7 @@ void lock_acquire(struct apply *apply, const void *arguments)
         lock_acquire(apply, arguments); /* Start again, because the lock has changed. */
         return;
     }
+    if (lock.row.formers && request.takes_over) take_over_taken(&lock, &request);
     if (!lock_mode_agrees(&lock, &request)) return;
     if (args->lease)
         acquire_by_lease(&lock, &request, args);

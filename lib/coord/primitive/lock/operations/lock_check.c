@@ -24,6 +24,17 @@ static void check_holders(struct lock *lock)
     CHECK(lock->row.mode != LOCK_SEMAPHORE || used <= lock->row.limit);
 }
 
+static void check_formers(struct lock *lock)
+{
+    const struct lock_row *row = &lock->row;
+    struct key from = {.size = 0};
+    struct former former;
+    uint64_t count = 0;
+    while (former_next(lock->apply, lock_formers(lock), &from, &former)) count++;
+    CHECK(count == row->formers && count <= row->former_permits && !count == !row->former_permits);
+    CHECK(!count || !row->holders || (row->mode == row->former_mode && row->mode != LOCK_EXCLUSIVE));
+}
+
 /* Returns the number of waiters that belong to multi-lock requests. */
 static uint64_t check_waiters(struct lock *lock)
 {
@@ -93,6 +104,7 @@ void lock_check(struct rows *rows, struct arena *arena)
         lock_load(&lock, &apply, name);
         lock_history(&lock);
         check_holders(&lock);
+        check_formers(&lock);
         many += check_waiters(&lock);
     }
     object_check_kept(rows, &lock_kind, count);

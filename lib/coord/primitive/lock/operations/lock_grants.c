@@ -30,6 +30,7 @@ const struct grant_kind lock_grant_kind = {
     .is_current = hold_is_current,
     .undo = LOCK_RELEASE_CODE,
     .undo_args = undo_hold,
+    .dropped = GRANT_AT(lock_release_args, dropped),
 };
 
 static bool all_are_current(struct apply *apply, const void *result, bool for_retry)

@@ -1,11 +1,13 @@
 #include "coord/primitive/lock/operations/lock_hooks.h"
 
 #include "base/check.h"
+#include "coord/lease/lease.h"
 #include "coord/primitive/lock/contract/lock_results.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/primitive/lock/transitions/lock_admission.h"
 #include "coord/primitive/lock/transitions/lock_advance.h"
 #include "coord/primitive/lock/transitions/lock_delay.h"
+#include "coord/primitive/lock/transitions/lock_former.h"
 #include "coord/primitive/lock/transitions/lock_hold.h"
 #include "coord/primitive/lock/transitions/lock_many.h"
 #include "coord/primitive/lock/transitions/lock_place.h"
@@ -44,7 +46,11 @@ void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enu
         lock_delay_expired(&lock, lease);
     } else if (kind == LOCK_TAG_HOLDER || kind == LOCK_TAG_MAX_HOLD) {
         CHECK(take_u64be(&rest, &token) && lock_holder(&lock, token, &holder));
-        lock_end_holder(&lock, &holder, kind == LOCK_TAG_HOLDER ? reason : END_MAX_HOLD, slice_of(NULL, 0));
+        if (kind == LOCK_TAG_HOLDER && reason != END_EXPIRED && lease_is_taken(apply, lease))
+            lock_take_away(&lock, &holder, reason, slice_of(NULL, 0));
+        else
+            lock_end_holder(&lock, &holder, kind == LOCK_TAG_HOLDER ? reason : END_MAX_HOLD,
+                            slice_of(NULL, 0));
     } else {
         CHECK(lock_waiter_at(&lock, rest, &waiter));
         if (kind == LOCK_TAG_PLACE) {
@@ -58,6 +64,15 @@ void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enu
         }
         lock_leave(&lock, &waiter, outcome);
     }
+    lock_advance(&lock);
+    lock_save(&lock);
+}
+
+void lock_former_ended(struct apply *apply, const struct former *former, enum end_reason reason)
+{
+    struct lock lock;
+    lock_load(&lock, apply, former->object.name);
+    lock_former_gone(&lock, former, reason == END_EXPIRED);
     lock_advance(&lock);
     lock_save(&lock);
 }

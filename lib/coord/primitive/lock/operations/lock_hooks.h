@@ -8,6 +8,7 @@
 /* Ends what was attached to the lease: a hold, a wait, a remembered place or the lock delay. */
 void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 /* The wait of entry `index` has timed out, or its client has disconnected. */
+void lock_former_ended(struct apply *apply, const struct former *former, enum end_reason reason);
 void lock_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
 /* A retry of the request takes over its wait. */
 void lock_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms);

@@ -11,6 +11,7 @@
 #include "coord/primitive/lock/transitions/lock_deadlock.h"
 #include "coord/primitive/lock/transitions/lock_delay.h"
 #include "coord/primitive/lock/transitions/lock_emit.h"
+#include "coord/primitive/lock/transitions/lock_former.h"
 #include "coord/primitive/lock/transitions/lock_hold.h"
 #include "coord/primitive/lock/transitions/lock_queue.h"
 #include "coord/primitive/lock/transitions/lock_response.h"
@@ -106,7 +107,7 @@ void lock_break(struct apply *apply, const void *arguments)
     struct lock lock;
     struct holder_row holder;
     lock_load(&lock, apply, args->name);
-    if (!lock.row.holders && !lock.row.delay) {
+    if (!lock.row.holders && !lock.row.delay && !lock.row.formers) {
         apply_answer(apply, OUTCOME_LOCK_NOT_HELD, &lock_held_record, lock_facts(&lock, 0));
         return;
     }
@@ -115,9 +116,15 @@ void lock_break(struct apply *apply, const void *arguments)
         return;
     }
     struct lock_break_result *result = arena_alloc(apply->arena, sizeof *result);
-    *result = (struct lock_break_result){args->name, lock.row.holders};
-    while (lock_next_holder(&lock, 0, &holder)) lock_end_holder(&lock, &holder, END_BROKEN, args->reason);
-    lock_delay_break(&lock);
+    *result = (struct lock_break_result){.name = args->name, .ended = lock.row.holders};
+    if ((lock.row.holders || lock.row.formers) && former_must_wait(apply, args->assume_dead)) {
+        while (lock_next_holder(&lock, 0, &holder)) lock_take_away(&lock, &holder, END_BROKEN, args->reason);
+        result->former_wait = lock_former_wait(&lock);
+    } else {
+        while (lock_next_holder(&lock, 0, &holder)) lock_end_holder(&lock, &holder, END_BROKEN, args->reason);
+        lock_formers_remove(&lock);
+        lock_delay_break(&lock);
+    }
     apply_answer(apply, OUTCOME_OK, &lock_broken_record, result);
     lock_advance(&lock);
     lock_save(&lock);

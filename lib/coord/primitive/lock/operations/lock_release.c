@@ -7,6 +7,8 @@
 #include "coord/primitive/lock/contract/lock_arguments.h"
 #include "coord/primitive/lock/contract/lock_results.h"
 #include "coord/primitive/lock/rows/lock_row.h"
+#include "coord/primitive/lock/transitions/lock_advance.h"
+#include "coord/primitive/lock/transitions/lock_former.h"
 #include "coord/primitive/lock/transitions/lock_give_back.h"
 #include "coord/primitive/lock/transitions/lock_hold.h"
 #include "coord/primitive/lock/transitions/lock_response.h"
@@ -33,6 +35,30 @@ static bool cooldown_allowed(struct lock *lock, const struct holder_row *holder)
                          SLICE("cooldown applies only to the final release of an exclusive hold; omit it"));
 }
 
+static void drop(struct lock *lock, uint64_t token)
+{
+    struct holder_row holder;
+    answer_release(lock, token, 0);
+    if (!lock_holder(lock, token, &holder)) return;
+    if (former_must_wait(lock->apply, 0))
+        lock_take_away(lock, &holder, END_CLIENT_GONE, slice_of(NULL, 0));
+    else
+        lock_end_holder(lock, &holder, END_CLIENT_GONE, slice_of(NULL, 0));
+    lock_advance(lock);
+}
+
+/* A former holder reports in this way that it has stopped. With `reason`, its node reports that its time has ended. */
+static void release_stale(struct lock *lock, const struct lock_release_args *args)
+{
+    bool stopped = lock_former_releases(lock, args->token, args->reason != 0);
+    if (was_released(lock, args->token))
+        answer_release(lock, args->token, 0);
+    else
+        apply_answer(lock->apply, OUTCOME_STALE_TOKEN, &lock_held_record,
+                     lock_facts_of_token(lock, args->token));
+    if (stopped) lock_advance(lock);
+}
+
 void lock_release(struct apply *apply, const void *arguments)
 {
     const struct lock_release_args *args = arguments;
@@ -43,16 +69,16 @@ void lock_release(struct apply *apply, const void *arguments)
         uint64_t lease = lock_roll_back(&lock, args->token, args->request);
         if (lease) lock_fail_if_deadlocked(&lock, lease);
         answer_release(&lock, args->token, 0);
+    } else if (args->dropped) {
+        drop(&lock, args->token);
     } else if (lock_holder(&lock, args->token, &holder)) {
         if (!lock_is_own(&lock, &holder)) return;
         if (args->cooldown_ms && !cooldown_allowed(&lock, &holder)) return;
         holder.cooldown_ms = args->cooldown_ms;
         answer_release(&lock, args->token, holder.count - 1);
         lock_give_back(&lock, &holder, args->reason ? (enum end_reason)args->reason : END_RELEASED);
-    } else if (was_released(&lock, args->token)) {
-        answer_release(&lock, args->token, 0);
     } else {
-        apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts_of_token(&lock, args->token));
+        release_stale(&lock, args);
     }
     lock_save(&lock);
 }
@@ -70,6 +96,7 @@ struct found {
     uint64_t token;
     struct slice *names;
     size_t count, room;
+    struct buffer taken; /* struct slice: the locks that were taken away from it. */
 };
 
 /* Returns whether the hold with `token` was granted as found->token. An upgrade has given it a later token. */
@@ -81,6 +108,26 @@ static bool was_granted_as(struct apply *apply, const struct found *found, struc
     return lock_holder(&held, found->token, &holder) && holder.token == token;
 }
 
+static void find_taken(struct apply *apply, struct slice tag, struct found *found)
+{
+    struct former former;
+    former_of_tag(apply, tag, &former);
+    if (former.object.primitive == LOCK_CODE && former.token == found->token)
+        buffer_add(&found->taken, &former.object.name, sizeof former.object.name);
+}
+
+static void release_taken(struct apply *apply, const struct found *found)
+{
+    const struct slice *names = (const void *)found->taken.data;
+    for (size_t i = 0; i < found->taken.size / sizeof *names; i++) {
+        struct lock lock;
+        budget_spend(apply, BUDGET_EVENT);
+        lock_load(&lock, apply, names[i]);
+        if (lock_former_releases(&lock, found->token, false)) lock_advance(&lock);
+        lock_save(&lock);
+    }
+}
+
 static void find_hold(struct apply *apply, uint8_t primitive, struct slice what, void *context)
 {
     struct found *found = context;
@@ -88,6 +135,7 @@ static void find_hold(struct apply *apply, uint8_t primitive, struct slice what,
     uint64_t token;
     char kind;
     budget_spend(apply, BUDGET_ATTACHMENT);
+    if (primitive == FORMER_CODE) find_taken(apply, what, found);
     if (primitive != LOCK_CODE) return;
     CHECK(object_parse_tag(what, &name, &kind, &rest));
     if (kind != LOCK_TAG_HOLDER || !take_u64be(&rest, &token) || !was_granted_as(apply, found, name, token))
@@ -151,7 +199,10 @@ void lock_release_many(struct apply *apply, const void *arguments)
     }
     if (!lease_is_own(apply, args->lease)) return;
     lease_each_attachment(apply, args->lease, SIZE_MAX, find_hold, &found);
-    if (!may_release(apply, &found)) return;
+    bool allowed = may_release(apply, &found);
+    if (allowed) release_taken(apply, &found);
+    buffer_free(&found.taken);
+    if (!allowed) return;
     budget_spend(apply, found.count * BUDGET_EVENT);
     for (size_t i = 0; i < found.count; i++) {
         struct lock lock;

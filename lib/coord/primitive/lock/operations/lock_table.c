@@ -14,15 +14,53 @@
 #include "coord/primitive/lock/operations/lock_release.h"
 #include "coord/primitive/lock/operations/lock_renew.h"
 #include "coord/primitive/lock/operations/lock_view.h"
+#include "coord/txn/fence.h"
 
 /* While a lease ends, what is attached to it goes one by one. */
-static bool lock_is_current(struct apply *apply, struct slice name, uint64_t token)
+static bool lock_is_current(struct apply *apply, struct slice name, struct slice part, uint64_t token)
 {
+    (void)part;
     struct lock lock;
     struct holder_row holder;
     struct lease_row lease;
     lock_load(&lock, apply, name);
     return lock_holder(&lock, token, &holder) && lease_get(apply, holder.lease, &lease);
+}
+
+static const struct fence_kind fences[] = {
+    {.prefix = "", .parent = "/locks/", .guards = true, .is_current = lock_is_current},
+    {.prefix = NULL},
+};
+
+/* A lock delay and max_hold are leases too. */
+static bool take_starts_lease(const void *arguments)
+{
+    const struct lock_acquire_args *args = arguments;
+    return args->attributes.max_hold_ms || args->attributes.delay_ms;
+}
+
+static bool acquire_starts_lease(const void *arguments)
+{
+    const struct lock_acquire_args *args = arguments;
+    return !args->lease || take_starts_lease(args);
+}
+
+static bool many_starts_lease(const void *arguments)
+{
+    const struct lock_many_args *args = arguments;
+    return !args->lease || args->attributes.max_hold_ms;
+}
+
+static bool release_starts_lease(const void *arguments)
+{
+    const struct lock_release_args *args = arguments;
+    return args->cooldown_ms;
+}
+
+static bool break_starts_lease(const void *arguments)
+{
+    const struct lock_break_args *args = arguments;
+    return args->assume_dead != ASSUME_DEAD;
 }
 
 static const struct tool acquire_tool = {
@@ -89,6 +127,7 @@ static const struct operation operations[] = {
      .result = &lock_grant_record,
      .refusal = &lock_held_record,
      .apply = lock_acquire,
+     .starts_lease = acquire_starts_lease,
      .queues = lock_acquire_queues,
      .grant = &lock_grant_kind,
      .about = "Acquires a lock, optionally waiting for it.",
@@ -113,6 +152,7 @@ static const struct operation operations[] = {
      .result = &lock_many_grant_record,
      .refusal = &lock_held_record,
      .apply = lock_acquire_many,
+     .starts_lease = many_starts_lease,
      .grant = &lock_many_grant_kind,
      .about = "Acquires several locks atomically, or the first of them that is available.",
      .description = "The locks share one fencing token and one lease. The request holds none of them "
@@ -146,6 +186,7 @@ static const struct operation operations[] = {
      .result = &lock_release_record,
      .refusal = &lock_held_record,
      .apply = lock_release,
+     .starts_lease = release_starts_lease,
      .successor = lock_release_successor,
      .about = "Releases a lock, which then goes to the next waiter.",
      .description = "A reentrant hold ends after as many releases as acquisitions. Repeating the final "
@@ -215,10 +256,12 @@ static const struct operation operations[] = {
      .result = &lock_broken_record,
      .refusal = &lock_held_record,
      .apply = lock_break,
+     .starts_lease = break_starts_lease,
      .about = "Ends all holds of a lock, without the consent of its holders.",
-     .description = "It also ends a lock delay, and the next waiter gets the lock immediately. The former "
-                    "holders may keep working until their next renewal fails, so only fencing tokens protect "
-                    "a resource in the meantime.",
+     .description = "The holders can no longer renew or pass a fence. The next grant waits until they "
+                    "release the lock or "
+                    "their time has ended, unless `assume_dead` is set. On a lock without holders, the "
+                    "request ends a lock delay.",
      .outcomes = "ok lock_not_held stale_token"},
     {.code = 50,
      .name = "lock.yield",
@@ -250,7 +293,8 @@ static const struct operation operations[] = {
      .about = "Acquires a lock and holds it while the response stream stays open.",
      .description = "The first event, `held`, contains the fencing token. An open stream does not prove that "
                     "the lock is still held: the holder must stop when the `expires_in_ms` of the last "
-                    "`keepalive` event has passed.",
+                    "`keepalive` event has passed. Release the lock with its token when you have stopped, "
+                    "because a closed stream frees it only at that time.",
      .outcomes = "ok lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit too_many_waiters "
                  "senseless session_over"},
     {.code = 52,
@@ -264,6 +308,7 @@ static const struct operation operations[] = {
      .result = &lock_grant_record,
      .refusal = &lock_held_record,
      .apply = lock_take,
+     .starts_lease = take_starts_lease,
      .grant = &lock_grant_kind,
      .about = "Acquires a lock for a hold stream, attached to the session of the stream's node.",
      .outcomes = "created lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit "
@@ -321,7 +366,7 @@ static bool is_free(struct apply *apply, const struct condition *condition)
 {
     struct lock lock;
     lock_load(&lock, apply, condition->name);
-    return !lock.row.holders;
+    return !lock.row.holders && !lock.row.formers;
 }
 
 static const struct condition_kind conditions[] = {
@@ -352,6 +397,7 @@ const struct primitive lock_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = lock_lease_ended,
+    .former_ended = lock_former_ended,
     .wait_ended = lock_wait_ended,
     .wait_moved = lock_wait_moved,
     .deferred = lock_deferred,
@@ -361,8 +407,7 @@ const struct primitive lock_primitive = {
     .yield = lock_asked,
     .grant_token = grant_token,
     .is_wait = is_wait,
-    .token_is_current = lock_is_current,
-    .fence_parent = "/locks/",
+    .fences = fences,
     .events = lock_events,
     .event_count = LOCK_EVENTS,
     .conditions = conditions,

@@ -138,7 +138,8 @@ void lock_list(struct apply *apply, const void *arguments)
         const struct lock_hold_view *holder = listed_holder(&lock, args, page);
         if ((held && !holder) || (args->waiting && !lock.row.waiters)) continue;
         struct lock_view *view = &views[page->items.count++];
-        *view = (struct lock_view){.name = name, .row = lock.row, .holder = holder};
+        *view = (struct lock_view){
+            .name = name, .row = lock.row, .holder = holder, .former_wait = lock_former_wait(&lock)};
         if (lock_cooldown_has_passed(&lock)) view->row.delay = 0;
         if (args->waiting) bytes += add_contenders(&lock, view);
         if (bytes >= PAGE_BYTES) page->limit = page->items.count;

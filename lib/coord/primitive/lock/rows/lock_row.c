@@ -28,6 +28,9 @@ static const struct field row_fields[] = {
     FIELD(12, TIME, lock_row, yield_ms, "yield_ms"),
     FIELD(13, TEXT, lock_row, yield_owner, "yield_owner"),
     FIELD(14, TEXT, lock_row, yield_reason, "yield_reason"),
+    FIELD(15, UINT, lock_row, formers, "formers", .level = FORMER_LEVEL),
+    FIELD(16, UINT, lock_row, former_permits, "former_permits", .level = FORMER_LEVEL),
+    FIELD(17, UINT, lock_row, former_mode, "former_mode", .level = FORMER_LEVEL),
 };
 static const struct record row_record = RECORD("lock_row", lock_row, row_fields);
 
@@ -80,7 +83,7 @@ const struct record lock_waiter_record = RECORD("waiter_row", lock_request, wait
 
 static bool idle(const struct lock_row *row)
 {
-    return !row->holders && !row->waiters && !row->delay;
+    return !row->holders && !row->waiters && !row->delay && !row->formers;
 }
 
 static bool is_idle(struct apply *apply, struct slice name)
@@ -236,6 +239,11 @@ void lock_delete_holder(struct lock *lock, uint64_t token)
 struct slice lock_by(const struct lock *lock, const struct holder_row *holder)
 {
     return holder->by.size ? holder->by : lease_by(lock->apply, holder->lease);
+}
+
+uint64_t lock_former_wait(const struct lock *lock)
+{
+    return lock->row.formers ? former_wait(lock->apply, lock_formers(lock)) : 0;
 }
 
 /* --- waiters --- */

@@ -57,4 +57,7 @@ struct slice lock_token_bytes(struct apply *apply, uint64_t token);
 bool lock_held_by(struct lock *lock, uint64_t lease, struct holder_row *holder);
 bool lock_awaited_by(struct lock *lock, uint64_t lease, struct lock_request *waiter);
 
+/* Returns the lease whose remaining time is the lock's `next_grant_in_ms`, or 0. */
+uint64_t lock_former_wait(const struct lock *lock);
+
 #endif

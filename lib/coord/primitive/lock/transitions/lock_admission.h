@@ -7,17 +7,18 @@
 #include "coord/thresholds.h"
 #include "coord/primitive/lock/rows/lock_many_row.h"
 
-/* Returns whether the request is compatible with the holders, and no lock delay blocks it. `without` is a hold
+/* Returns whether the request is compatible with the holders and former holders, and no lock delay blocks it. `without` is a hold
  * that the request would replace, or NULL. */
 static inline bool lock_fits(const struct lock *lock, const struct lock_request *request,
                              const struct holder_row *without)
 {
     uint64_t others = lock->row.holders - (without ? 1 : 0);
-    uint64_t used = lock->row.used - (without ? without->permits : 0);
+    uint64_t used = lock->row.used + lock->row.former_permits - (without ? without->permits : 0);
     if (lock->row.delay) return false;
-    if (others == 0) return true;
+    if (others == 0 && !lock->row.formers) return true;
+    if (lock->row.formers && request->mode != lock->row.former_mode) return false;
     if (request->mode == LOCK_SEMAPHORE) return used + request->permits <= request->limit;
-    return request->mode == LOCK_SHARED && lock->row.mode == LOCK_SHARED;
+    return request->mode == LOCK_SHARED && (others == 0 || lock->row.mode == LOCK_SHARED);
 }
 
 /* An entry grants a lock at most once, and starts a limited number of leases. */

@@ -29,7 +29,7 @@ struct lock_hold_view *lock_shown_hold(const struct lock *lock, const struct hol
 struct lock_view *lock_new_view(const struct lock *lock)
 {
     struct lock_view *view = arena_alloc(lock->apply->arena, sizeof *view);
-    *view = (struct lock_view){.name = lock->name, .row = lock->row};
+    *view = (struct lock_view){.name = lock->name, .row = lock->row, .former_wait = lock_former_wait(lock)};
     return view;
 }
 

@@ -6,14 +6,14 @@
 
 struct many_args {
     struct slice queue, id, group, cursor;
-    uint64_t state, limit;
+    uint64_t state, limit, assume_dead;
     uint64_t which; /* The `state` of a redrive. */
     bool dry_run, force;
 };
 
 struct many_result {
     struct slice queue, cursor;
-    uint64_t count, kept;
+    uint64_t count, kept, former_wait;
     bool more;
 };
 
@@ -22,11 +22,12 @@ enum redriven { REDRIVE_DEAD = 1, REDRIVE_SCHEDULED };
 struct queue_delete_args {
     struct slice queue;
     bool force;
+    uint64_t assume_dead;
 };
 
 struct queue_deleted {
     struct slice queue;
-    uint64_t tasks;
+    uint64_t tasks, former_wait;
 };
 
 extern const struct record queue_purge_record, queue_redrive_record, queue_purged_record,

@@ -153,6 +153,9 @@ static const struct field task_fields[] = {
     FIELD(22, TEXT, claimed_task, queue, "queue", .flags = FIELD_NULL, .level = 7,
           .about = "Queue of the task."),
     TASK_CONTENT_FIELDS(claimed_task, content) /* 50 to 59 */
+    FIELD(23, UINT, claimed_task, ends_in_ms, "ends_in_ms", .flags = FIELD_NULL, .level = FORMER_LEVEL,
+          .about = "Milliseconds from the claim until `timeout` or `deadline` ends it, or null if the task "
+                   "has neither. Stop the work before then."),
 };
 static const struct record task_record = RECORD("claimed_task", claimed_task, task_fields);
 

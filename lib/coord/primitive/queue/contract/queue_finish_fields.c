@@ -20,6 +20,7 @@ static const struct field told_fields[] = {
           .about = "Whether a client has asked to cancel the task, so that its worker should stop."),
     FIELD(11, TEXT, task_told, cancel_reason, "cancel_reason", .flags = FIELD_NULL,
           .about = "Reason for the cancellation."),
+    NEXT_GRANT_FIELD(12, task_told, former_wait),
 };
 const struct record queue_told_record = RECORD("task_told", task_told, told_fields);
 
@@ -99,6 +100,10 @@ static const struct field extended_fields[] = {
     FIELD(7, UINT, task_extended, timeout_left_ms, "timeout_left_ms", .flags = FIELD_NULL, .level = 5,
           .about = "Milliseconds until the task's `timeout` ends this attempt, counted from when the request "
                    "was sent; null if the task has no `timeout`."),
+    FIELD(8, UINT, task_extended, ends_in_ms, "ends_in_ms", .flags = FIELD_NULL, .level = FORMER_LEVEL,
+          .about = "Milliseconds until `timeout`, `deadline` or the `grace` of a cancellation ends the "
+                   "claim, or null if none applies. Count them from when you sent the request, and stop the "
+                   "work before then."),
 };
 const struct record queue_extended_record = RECORD("task_extended", task_extended, extended_fields);
 
@@ -117,5 +122,8 @@ static const struct field cancel_fields[] = {
           .about = "Cancel the task only if it is currently claimed with this fencing token."),
     FIELD(6, BOOL, task_cancel_args, if_unclaimed, "if_unclaimed", .level = 5,
           .about = "Cancel the task only if no worker holds it. It cannot be combined with `token`."),
+    ASSUME_DEAD_FIELD(7, task_cancel_args,
+                      "Whether the task's worker or former worker has stopped, so that there is no `grace` "
+                      "and the next task does not wait for it (default: false)."),
 };
 const struct record queue_cancel_record = RECORD("task_cancel", task_cancel_args, cancel_fields);

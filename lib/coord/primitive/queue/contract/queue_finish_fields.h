@@ -13,7 +13,7 @@ struct failing {
 /* A task after the operation. */
 struct task_told {
     struct slice id, queue, cancel_reason;
-    uint64_t state, attempts, failures, losses, releases, not_before_ms, dead_reason;
+    uint64_t state, attempts, failures, losses, releases, not_before_ms, dead_reason, former_wait;
     bool cancel_requested;
 };
 
@@ -54,13 +54,13 @@ struct task_extend_args {
 
 struct task_extended {
     struct slice id, cancel_reason;
-    uint64_t lease, ttl_ms, expires_in_ms, timeout_left_ms;
+    uint64_t lease, ttl_ms, expires_in_ms, timeout_left_ms, ends_in_ms;
     bool cancel_requested;
 };
 
 struct task_cancel_args {
     struct slice queue, id, reason;
-    uint64_t grace_ms, token;
+    uint64_t grace_ms, token, assume_dead;
     bool if_unclaimed;
 };
 

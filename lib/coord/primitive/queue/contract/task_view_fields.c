@@ -102,6 +102,7 @@ static const struct field task_fields[] = {
     FIELD(38, JSON, task_view, content.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the task. The field is omitted if there are none."),
     TASK_CONTENT_FIELDS(task_view, content) /* 50 to 59 */
+    NEXT_GRANT_FIELD(39, task_view, task.former_wait),
 };
 const struct record task_view_record = RECORD("task", task_view, task_fields);
 

@@ -46,6 +46,10 @@ static bool can_dispatch_any(struct queue *queue)
 static struct queue_cause lane_cause(struct queue *queue, struct slice claim)
 {
     struct task task = oldest_task(queue, TASK_READY);
+    if (task.stage == STAGE_FORMER)
+        return CAUSE(queue, CAUSE_GROUP_OR_KEY_LIMIT,
+                     "The oldest ready task is waiting until its former worker has stopped.%.*s",
+                     SLICE_ARGS(claim));
     bool in_group = task.stage == STAGE_GROUP;
     struct slice name = in_group ? task.group : task.key;
     return CAUSE(queue, CAUSE_GROUP_OR_KEY_LIMIT,
@@ -68,7 +72,7 @@ static struct queue_cause ready_cause(struct queue *queue)
     struct slice claim = oldest_claim(queue);
     uint64_t at_ms;
     if (queue->row.paused) return CAUSE(queue, CAUSE_PAUSED, "The queue is paused.");
-    if (config->concurrency && queue->row.counts[TASK_CLAIMED] >= config->concurrency)
+    if (config->concurrency && queue_working(&queue->row) >= config->concurrency)
         return CAUSE(queue, CAUSE_CONCURRENCY, "The queue's concurrency of %" PRIu64 " is used up.%.*s",
                      config->concurrency, SLICE_ARGS(claim));
     if (!can_dispatch_any(queue)) return lane_cause(queue, claim);

@@ -16,6 +16,7 @@
 #include "coord/primitive/queue/rows/queue_worker.h"
 #include "coord/primitive/queue/rows/task_body.h"
 #include "coord/primitive/queue/rows/task_row.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_retry.h"
 #include "coord/thresholds.h"
 
@@ -194,6 +195,8 @@ static void check_lane(struct checking *checking, const struct task *task, enum 
 static void check_place(struct checking *checking, const struct task *task)
 {
     CHECK((task->state == TASK_READY) == (task->stage != STAGE_NONE));
+    CHECK((task->stage == STAGE_FORMER) == (task->state == TASK_READY && task->former_wait));
+    CHECK(!task->former_wait || task->state != TASK_CLAIMED);
     if (task->stage == STAGE_READY) {
         struct key ready;
         task_ready_key(&ready, task);
@@ -306,7 +309,7 @@ static void check_waits(const struct queue *queue, const struct queue_tally *of)
 {
     const struct queue_row *row = &queue->row;
     uint64_t most = queue->config.concurrency;
-    bool open = !row->paused && !row->renews && (!most || row->counts[TASK_CLAIMED] < most);
+    bool open = !row->paused && !row->renews && (!most || queue_working(row) < most);
     bool some = of->ready > of->suspects && (of->suspects < thresholds.dispatch_skipped ||
                                              rule_holds(queue->apply, RULE_SUSPECTS_PASSED));
     if (of->waiters && some && open) CHECK(row->deferred || row->rate_timer_ms || of->has_overdue);
@@ -366,6 +369,33 @@ static void check_room(struct checking *checking, const struct queue *queue, str
         CHECK(lane->deferred || lane->timer_ms);
 }
 
+static void tally_slot(struct checking *checking, struct slice queue, enum lane_kind kind, struct slice name)
+{
+    struct key key = lane_key(queue, kind, name);
+    struct lane_tally *of = lane_of(checking, slice_skip(key_slice(&key), 1));
+    checking->lanes_used += !of->held && !of->waiting;
+    of->held++;
+}
+
+static void check_formers(struct checking *checking)
+{
+    struct key queues = key_of(KEY_QUEUE);
+    struct slice name, value;
+    while (next_row(checking, &queues, &name, &value)) {
+        struct queue queue;
+        struct former former;
+        uint64_t count = 0;
+        queue_load(&queue, &checking->apply, arena_copy(checking->apply.arena, name));
+        for (struct key from = {.size = 0};
+             former_next(&checking->apply, queue_formers(queue.name), &from, &former); count++) {
+            struct former_claim claim = task_former_claim(&checking->apply, &former);
+            if (claim.holds_group) tally_slot(checking, queue.name, LANE_GROUP, claim.group);
+            if (claim.holds_key) tally_slot(checking, queue.name, LANE_KEY, claim.key);
+        }
+        CHECK(count == queue.row.formers);
+    }
+}
+
 static void check_lanes(struct checking *checking)
 {
     struct key from = key_of(KEY_LANE);
@@ -419,6 +449,7 @@ void queue_check(struct rows *rows, struct arena *arena)
     tally_deferred(&checking);
     check_tasks(&checking);
     check_strays(&checking);
+    check_formers(&checking);
     check_lanes(&checking);
     check_workers(&checking);
     check_queues(&checking);

@@ -16,6 +16,7 @@
 #include "coord/primitive/queue/transitions/queue_waiters.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
 #include "coord/primitive/queue/transitions/task_failure.h"
+#include "coord/primitive/queue/transitions/task_overdue.h"
 #include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/primitive/queue/transitions/task_retention.h"
 
@@ -163,6 +164,7 @@ static struct finished finish(struct queue *queue, const struct queue_next_item 
         if (refused == OUTCOME_OK && !done) refused = OUTCOME_CLAIM_LOST;
         finished.code = again ? SLICE("done") : slice_text(outcome_facts(refused)->code);
         if (refused != OUTCOME_TASK_NOT_FOUND) finished.state = queue_task_state(apply, task_id_of(item->id));
+        if (!again) task_worker_stopped(queue, task_id_of(item->id), item->token);
         return finished;
     }
     if (done)

@@ -13,6 +13,7 @@
 #include "coord/primitive/queue/transitions/queue_event.h"
 #include "coord/primitive/queue/transitions/queue_waiters.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_retention.h"
 #include "coord/thresholds.h"
 #include "coord/txn/txn.h"
@@ -72,9 +73,9 @@ static void respond(struct apply *apply, uint64_t request, enum outcome outcome,
 static void remove_queue(struct queue *queue, uint64_t request, uint64_t tasks)
 {
     struct queue_deleted *result = arena_alloc(queue->apply->arena, sizeof *result);
-    *result = (struct queue_deleted){queue->name, tasks};
     queue_waiters_end(queue, OUTCOME_QUEUE_NOT_FOUND);
     forget_all(queue);
+    *result = (struct queue_deleted){queue->name, tasks, queue_former_wait(queue)};
     forget_minutes(queue);
     queue_emit(queue, QUEUE_REMOVED);
     queue_remove(queue);
@@ -200,6 +201,7 @@ void queue_deletion_deferred(struct apply *apply, struct slice rest)
     queue_load(&queue, apply, slice_take_until(&rest, 0));
     struct queue_deletion deletion = queue_deletion_decode(rest, apply->arena);
     CHECK(queue.row.deleting);
+    queue.assume_dead = deletion.assume_dead;
     take_step(&queue, &deletion);
 }
 
@@ -213,11 +215,30 @@ bool queue_rejects_while_deleting(const struct queue *queue)
     return queue->row.deleting;
 }
 
+/* Removes the queue's former workers. Returns true, and responds, if the queue itself has been deleted already. */
+static bool ends_only_waits(struct apply *apply, struct slice name)
+{
+    struct queue queue;
+    queue_load(&queue, apply, name);
+    if (!queue_formers_remove(&queue, 0, slice_of(NULL, 0))) return false;
+    if (queue.exists) {
+        queue_hand_out(&queue);
+        queue_save(&queue);
+        return false;
+    }
+    struct queue_deleted *result = arena_alloc(apply->arena, sizeof *result);
+    *result = (struct queue_deleted){.queue = name, .former_wait = queue_former_wait(&queue)};
+    respond(apply, apply->index, OUTCOME_OK, result);
+    return true;
+}
+
 void queue_delete(struct apply *apply, const void *arguments)
 {
     const struct queue_delete_args *args = arguments;
     struct queue queue;
+    if (former_is_declared_dead(apply, args->assume_dead) && ends_only_waits(apply, args->queue)) return;
     if (!queue_require(&queue, apply, args->queue) || queue_rejects_while_deleting(&queue)) return;
+    queue.assume_dead = args->assume_dead;
     uint64_t count = queue_count(&queue.row);
     if (queue_live(&queue.row) && !args->force) {
         apply_reject(apply, OUTCOME_QUEUE_NOT_EMPTY, (struct slice){0});
@@ -235,6 +256,7 @@ void queue_delete(struct apply *apply, const void *arguments)
     if (may_continue && (why.size || count > thresholds.deleted_tasks))
         take_step(&queue, &(struct queue_deletion){.request = apply->index,
                                                    .tasks = count,
+                                                   .assume_dead = args->assume_dead,
                                                    .last_id = task_last_id(apply),
                                                    .was_paused = queue.row.paused,
                                                    .was_draining = queue.row.draining});

@@ -10,6 +10,7 @@
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
 #include "coord/primitive/queue/transitions/task_failure.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_overdue.h"
 #include "coord/primitive/queue/transitions/task_preview.h"
 
@@ -26,6 +27,7 @@ static void tell(struct apply *apply, const struct task *task)
                                .releases = task->releases,
                                .not_before_ms = task_shown_start_ms(apply, task),
                                .dead_reason = task->state == TASK_DEAD ? task->dead_reason : 0,
+                               .former_wait = task->former_wait,
                                .cancel_requested = task_is_stopping(task)};
     apply_answer(apply, OUTCOME_OK, &queue_told_record, told);
 }
@@ -63,6 +65,23 @@ static bool claim_load(struct apply *apply, const struct task_claim_args *args, 
     return false;
 }
 
+/* A worker that reports on a claim that has ended has stopped working on it. */
+static void note_stop(struct queue *queue, const struct task_claim_args *args)
+{
+    if (!task_worker_stopped(queue, task_id_of(args->id), args->token) || !queue->exists) return;
+    queue_hand_out(queue);
+    queue_save(queue);
+}
+
+/* Like claim_load, for a request that ends the attempt. */
+static bool claim_load_to_end(struct apply *apply, const struct task_claim_args *args, struct queue *queue,
+                              struct task *task)
+{
+    if (claim_load(apply, args, queue, task)) return true;
+    note_stop(queue, args);
+    return false;
+}
+
 static void put_down(struct queue *queue, const struct task *task)
 {
     tell(queue->apply, task);
@@ -84,6 +103,7 @@ void queue_complete(struct apply *apply, const void *arguments)
         tell(apply, &task); /* once more, because the first answer was lost */
     } else {
         claim_refuse(&queue, args->claim.id, refused);
+        note_stop(&queue, &args->claim);
     }
 }
 
@@ -99,7 +119,7 @@ void queue_fail(struct apply *apply, const void *arguments)
                                         "permanent failure is not retried; specify only one of them")));
         return;
     }
-    if (!claim_load(apply, &args->claim, &queue, &task)) return;
+    if (!claim_load_to_end(apply, &args->claim, &queue, &task)) return;
     task_fail(&queue, &task, &args->failing);
     put_down(&queue, &task);
 }
@@ -109,7 +129,7 @@ void queue_release(struct apply *apply, const void *arguments)
     const struct task_release_args *args = arguments;
     struct queue queue;
     struct task task;
-    if (!claim_load(apply, &args->claim, &queue, &task)) return;
+    if (!claim_load_to_end(apply, &args->claim, &queue, &task)) return;
     task_release(&queue, &task, args->delay_ms);
     put_down(&queue, &task);
 }
@@ -167,8 +187,15 @@ void queue_extended(struct apply *apply, const void *arguments, const struct ren
                                        .ttl_ms = lease.ttl_ms,
                                        .expires_in_ms = lease.ttl_ms,
                                        .timeout_left_ms = timeout_left_ms(apply, &task),
+                                       .ends_in_ms = task_claim_left_ms(apply, &task),
                                        .cancel_requested = task_is_stopping(&task)};
     apply_answer(apply, OUTCOME_OK, &queue_extended_record, extended);
+}
+
+static void declare_dead(struct queue *queue, struct task *task)
+{
+    queue_formers_remove(queue, task->id, slice_of(NULL, 0));
+    task->former_wait = 0;
 }
 
 void queue_cancel(struct apply *apply, const void *arguments)
@@ -182,6 +209,10 @@ void queue_cancel(struct apply *apply, const void *arguments)
         apply_invalid(apply, SLICE("token and if_unclaimed cannot be combined; specify only one of them"));
     } else if (!task_get(apply, task_id_of(args->id), &task) || !slice_equal(task.queue, queue.name)) {
         claim_refuse(&queue, args->id, OUTCOME_TASK_NOT_FOUND);
+    } else if (task.former_wait && task_is_terminal(task.state) && args->assume_dead == ASSUME_DEAD &&
+               (!args->token || args->token == task.token)) {
+        declare_dead(&queue, &task);
+        put_down(&queue, &task);
     } else if (task_is_terminal(task.state)) {
         claim_refuse(&queue, args->id, OUTCOME_TASK_OVER);
     } else if (args->token && (task.state != TASK_CLAIMED || task.token != args->token)) {
@@ -191,7 +222,10 @@ void queue_cancel(struct apply *apply, const void *arguments)
         refuse(&queue, args->id, OUTCOME_STALE_TOKEN,
                SLICE("a worker has claimed the task; read it again, or omit if_unclaimed"));
     } else {
-        task_ask_to_cancel(&queue, &task, args->reason, args->grace_ms);
+        bool is_dead = args->assume_dead == ASSUME_DEAD;
+        queue.assume_dead = args->assume_dead;
+        task_ask_to_cancel(&queue, &task, args->reason, is_dead ? 0 : args->grace_ms);
+        if (is_dead) declare_dead(&queue, &task);
         put_down(&queue, &task);
     }
 }

@@ -1,5 +1,6 @@
 #include "coord/primitive/queue/operations/queue_hooks.h"
 
+#include "coord/lease/lease.h"
 #include "coord/level.h"
 #include "coord/grant/waiters.h"
 #include "coord/primitive/queue/rows/queue_claim_any_row.h"
@@ -12,6 +13,7 @@
 #include "coord/primitive/queue/transitions/queue_waiters.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
 #include "coord/primitive/queue/transitions/task_failure.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_overdue.h"
 
 /* Loads the queue and the waiting claim that the tag `what` names. */
@@ -98,15 +100,47 @@ void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, en
     CHECK(task_get(apply, id, &task) && task.state == TASK_CLAIMED && task.lease == lease);
     queue_load(&queue, apply, task.queue);
     bool on_purpose = reason != END_EXPIRED && rule_holds(apply, RULE_REVOKED_CLAIMS_FREED);
-    if (task_is_overdue(apply, &task))
+    queue.assume_dead = ASSUME_ALIVE; /* The lease is still running only if the request has taken it away. */
+    if (task_is_overdue(apply, &task)) {
         task_end_if_overdue(&queue, &task);
-    else if (on_purpose && !task_claim_is_provisional(apply, &task))
+    } else if (on_purpose && !task_claim_is_provisional(apply, &task)) {
+        task_take_away(&queue, &task);
         task_leave(&queue, &task);
-    else
+    } else {
         task_lose(&queue, &task, ATTEMPT_LOST);
+    }
     queue_hand_out(&queue);
     queue_save(&queue);
 }
+
+void queue_former_ended(struct apply *apply, const struct former *former, enum end_reason reason)
+{
+    struct queue queue;
+    (void)reason;
+    queue_load(&queue, apply, former->object.name);
+    task_former_gone(&queue, former);
+    if (!queue.exists) return;
+    queue_hand_out(&queue);
+    queue_save(&queue);
+}
+
+static bool is_claimed(struct apply *apply, struct slice queue, struct slice id, uint64_t token)
+{
+    struct task task;
+    struct lease_row lease;
+    return task_get(apply, task_id_of(id), &task) && slice_equal(task.queue, queue) &&
+           task.state == TASK_CLAIMED && task.token == token && !task_is_overdue(apply, &task) &&
+           lease_get(apply, task.lease, &lease);
+}
+
+const struct fence_kind queue_fences[] = {
+    {.prefix = "task/",
+     .rule = RULE_ALL_FENCES,
+     .parent = "/queues/",
+     .part = "/tasks/",
+     .is_current = is_claimed},
+    {.prefix = NULL},
+};
 
 bool queue_is_orphan(struct apply *apply, uint64_t lease, struct slice tag)
 {

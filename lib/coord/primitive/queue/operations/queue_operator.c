@@ -11,6 +11,7 @@
 #include "coord/primitive/queue/transitions/queue_dispatch.h"
 #include "coord/primitive/queue/transitions/queue_redrive.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_overdue.h"
 
 enum { BUDGET_COPIES = 10000 }; /* The cost of redriving a dead-letter queue in a transaction. */
@@ -78,6 +79,7 @@ void queue_purge(struct apply *apply, const void *arguments)
     struct bulk_walk walk;
     struct task_scan scan;
     if (!queue_require(&queue, apply, args->queue)) return;
+    queue.assume_dead = args->assume_dead;
     if (rule_holds(apply, RULE_BULK_SET_FIXED) && bulk_begin(&walk, apply, purge_plan(args), args, result)) {
         purge_page(&queue, &walk);
     } else if (task_scan_begin(&scan, apply, args->queue, args->state, args->cursor)) {
@@ -90,9 +92,11 @@ void queue_purge(struct apply *apply, const void *arguments)
         return;
     }
     if (!args->dry_run) {
+        if (former_is_declared_dead(apply, args->assume_dead)) queue_formers_remove(&queue, 0, args->group);
         queue_hand_out(&queue);
         queue_save(&queue);
     }
+    result->former_wait = queue_former_wait(&queue);
     apply_answer(apply, OUTCOME_OK, &queue_purged_record, result);
 }
 

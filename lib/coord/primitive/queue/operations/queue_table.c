@@ -30,6 +30,18 @@
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_PUT, OP_GET, OP_LIST, OP_DELETE, OP_ENQUEUE, OP_ENQUEUE_MANY, OP_CLAIM, OP_CLAIM_ANY };
 
+static bool claim_starts_lease(const void *arguments)
+{
+    const struct claim_ask *args = arguments;
+    return !args->lease;
+}
+
+static bool next_starts_lease(const void *arguments)
+{
+    const struct queue_next_args *args = arguments;
+    return args->claim && !args->claim->lease;
+}
+
 static const struct tool enqueue_tool = {
     .arguments = "queue payload priority delay key",
     .description = "Adds a task to a queue, for any agent to claim. The queue is created on first use. "
@@ -214,6 +226,7 @@ static const struct operation operations[] = {
                   .args = &queue_claim_record,
                   .result = &queue_claimed_record,
                   .apply = queue_claim,
+                  .starts_lease = claim_starts_lease,
                   .touches = queue_claim_touches,
                   .grant = &queue_grant_kind,
                   .plain = "tasks: id token payload",
@@ -238,6 +251,7 @@ static const struct operation operations[] = {
          .args = &queue_claim_any_record,
          .result = &queue_claimed_record,
          .apply = queue_claim_any,
+         .starts_lease = claim_starts_lease,
          .touches = queue_claim_touches,
          .grant = &queue_grant_kind,
          .plain = "tasks: queue id token payload",
@@ -259,6 +273,7 @@ static const struct operation operations[] = {
      .args = &queue_next_record,
      .result = &queue_next_result_record,
      .apply = queue_next,
+     .starts_lease = next_starts_lease,
      .touches = queue_next_touches,
      .grant = &queue_grant_kind,
      .plain = "tasks: id token payload",
@@ -564,6 +579,8 @@ const struct primitive queue_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = queue_lease_ended,
+    .former_ended = queue_former_ended,
+    .fences = queue_fences,
     .is_orphan = queue_is_orphan,
     .may_end_after_actions = true,
     .wait_ended = queue_wait_ended,

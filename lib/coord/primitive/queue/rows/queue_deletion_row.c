@@ -10,6 +10,7 @@ static const struct field deletion_fields[] = {
     FIELD(5, UINT, queue_deletion, child, "child"),
     FIELD(6, BOOL, queue_deletion, was_paused, "was_paused"),
     FIELD(7, BOOL, queue_deletion, was_draining, "was_draining"),
+    FIELD(8, UINT, queue_deletion, assume_dead, "assume_dead", .level = FORMER_LEVEL),
 };
 static const struct record deletion_record = RECORD("queue_deletion", queue_deletion, deletion_fields);
 

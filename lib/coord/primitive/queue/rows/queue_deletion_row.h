@@ -5,7 +5,7 @@
 #include "coord/primitive/queue/queue.h"
 
 struct queue_deletion {
-    uint64_t request, tasks;
+    uint64_t request, tasks, assume_dead;
     uint64_t last_id;       /* The highest task ID at the request, or 0 once the check is complete. */
     uint64_t parent, child; /* The dependency at which the check continues. */
     bool was_paused, was_draining;

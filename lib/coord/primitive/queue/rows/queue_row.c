@@ -61,6 +61,7 @@ static const struct field queue_fields[] = {
     FIELD(76, BOOL, queue_row, retains_done, "retains_done", .level = 8),
     FIELD(77, BOOL, queue_row, retains_cancelled, "retains_cancelled", .level = 8),
     FIELD(78, BOOL, queue_row, oldest_by_default, "oldest_by_default", .level = 8),
+    FIELD(90, UINT, queue_row, formers, "formers", .level = FORMER_LEVEL),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);
 
@@ -102,7 +103,7 @@ static bool idle(const struct queue *queue)
 {
     const struct queue_row *row = &queue->row;
     return !row->config && !row->paused && !row->draining && !row->deferred && !row->sweep_timer_ms &&
-           !row->rate_timer_ms && !queue_count(row) && !queue_waiting(queue);
+           !row->rate_timer_ms && !row->formers && !queue_count(row) && !queue_waiting(queue);
 }
 
 static bool is_idle(struct apply *apply, struct slice name)
@@ -159,10 +160,21 @@ void queue_remove(struct queue *queue)
     CHECK(queue->exists && !queue_live(&queue->row) && !queue->row.waiters);
     queue_set_timer(queue, WORK_SWEEP, 0);
     queue_set_timer(queue, WORK_RATE, 0);
-    queue->row = (struct queue_row){.had_claim_any = queue_waiting(queue) > 0};
+    queue->row = (struct queue_row){.formers = queue->row.formers, .had_claim_any = queue_waiting(queue) > 0};
     task_usage_save(queue);
     row_put(queue->apply, key_slice(&key), &queue_record, &queue->row);
     queue->exists = queue->changed = false;
+}
+
+void queue_forget_former(struct queue *queue)
+{
+    struct key key = key_with(KEY_QUEUE, queue->name);
+    CHECK(queue->row.formers);
+    queue->row.formers--;
+    if (queue->exists)
+        queue->changed = true;
+    else
+        row_put(queue->apply, key_slice(&key), &queue_record, &queue->row);
 }
 
 void queue_check_kept(struct rows *rows, uint64_t count)

@@ -26,6 +26,8 @@ struct queue_minute *queue_now(struct queue *queue);
 /* Deletes the statistics of old minutes. Returns when the next minute will be too old, or 0 if none is
  * left. */
 uint64_t queue_minutes_forget(struct queue *queue);
+/* Lowers `formers`, without creating a queue that has been deleted. */
+void queue_forget_former(struct queue *queue);
 void queue_check_kept(struct rows *rows, uint64_t count);
 bool queue_minute_get(struct apply *apply, struct slice queue, uint64_t minute, struct queue_minute *figures);
 

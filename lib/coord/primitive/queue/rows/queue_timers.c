@@ -28,6 +28,13 @@ uint64_t task_next_timer_ms(const struct task *task)
     return timer_ms;
 }
 
+uint64_t task_claim_left_ms(const struct apply *apply, const struct task *task)
+{
+    uint64_t end_ms = task_next_timer_ms(task);
+    if (!end_ms || apply->level < FORMER_LEVEL) return 0;
+    return end_ms > apply->time_ms ? end_ms - apply->time_ms : 1;
+}
+
 static struct line_timer timer_of(struct apply *apply, const struct task *task, enum queue_work work)
 {
     return (struct line_timer){task->queue, queue_work_tag(apply, work, task_tag(apply, task->id)),
@@ -61,7 +68,9 @@ enum timer_effect task_timer_effect(const struct apply *apply, const struct task
 {
     bool earliest = task->state != TASK_SCHEDULED && rule_holds(apply, RULE_DUE_SETTLED);
     uint64_t time_ms = earliest ? task_next_timer_ms(task) : apply->time_ms;
-    if (task->deadline_ms && task->deadline_ms <= time_ms) return TIMER_KILLS;
+    if (task->deadline_ms && task->deadline_ms <= time_ms)
+        return task_is_stopping(task) && rule_holds(apply, RULE_CANCELLATION_WINS) ? TIMER_CANCELS
+                                                                                   : TIMER_KILLS;
     if (task->state == TASK_SCHEDULED) return TIMER_STARTS;
     if (may_expire(task)) return TIMER_EXPIRES;
     if (task->cancel_ms && task->cancel_ms <= time_ms) return TIMER_CANCELS;

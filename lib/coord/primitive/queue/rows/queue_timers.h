@@ -34,5 +34,7 @@ static inline void keep_sooner(uint64_t *timer_ms, uint64_t at_ms)
 uint64_t task_next_timer_ms(const struct task *task);
 /* From RULE_DUE_SETTLED on, the earliest end counts, so the effect does not depend on how late the timer runs. */
 enum timer_effect task_timer_effect(const struct apply *apply, const struct task *task);
+/* Returns the time until a timer ends the claim of a claimed task, which is at least 1, or 0 if none does. */
+uint64_t task_claim_left_ms(const struct apply *apply, const struct task *task);
 
 #endif

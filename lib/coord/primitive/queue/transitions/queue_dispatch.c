@@ -26,7 +26,7 @@ static bool may_hand_out(const struct queue *queue, uint64_t *at_ms)
     *at_ms = 0;
     if (queue->row.paused || (queue->row.renews && !rule_holds(queue->apply, RULE_DEFERRED_TURNS)))
         return false;
-    if (config->concurrency && queue->row.counts[TASK_CLAIMED] >= config->concurrency) return false;
+    if (config->concurrency && queue_working(&queue->row) >= config->concurrency) return false;
     return rate_allows(config->rate, config, queue->row.rate_us, queue->apply->time_ms, at_ms);
 }
 
@@ -82,6 +82,7 @@ static void give(struct sharing *sharing, struct share *share, struct next_task 
     next->shown.token = task->token;
     next->shown.lease = next->shown.expires = task->lease;
     next->shown.attempts = task->attempts;
+    next->shown.ends_in_ms = task_claim_left_ms(apply, task);
     add_task(apply, share, &next->shown);
     if (next->pick.suspect) share->full = share->has_suspect = true;
     share->bytes += next->bytes;

@@ -196,7 +196,10 @@ static void go_on_from_group(struct queue *queue, struct task *task)
 
 void lane_enter(struct queue *queue, struct task *task)
 {
-    if (enter(queue, task, LANE_GROUP)) go_on_from_group(queue, task);
+    if (task->former_wait)
+        task->stage = STAGE_FORMER;
+    else if (enter(queue, task, LANE_GROUP))
+        go_on_from_group(queue, task);
 }
 
 static bool first_waiting(struct lane_hand *lane, uint64_t *id)
@@ -262,7 +265,7 @@ void lane_leave(struct queue *queue, struct task *task)
 {
     if (task->stage == STAGE_READY) {
         CHECK(task_remove_ready(queue, task));
-    } else {
+    } else if (task->stage != STAGE_FORMER) {
         bool group = task->stage == STAGE_GROUP;
         struct lane_hand lane = take(queue, group ? LANE_GROUP : LANE_KEY, group ? task->group : task->key);
         stop_waiting(&lane, task->id);
@@ -364,7 +367,7 @@ static void line_up(struct queue *queue, struct task *task)
 /* By claimed tasks a limit may be passed; nobody else gets through until there is room again. */
 void lane_renew(struct queue *queue, struct task *task)
 {
-    if (task->state == TASK_READY && task->stage != STAGE_GROUP) {
+    if (task->state == TASK_READY && task->stage != STAGE_GROUP && task->stage != STAGE_FORMER) {
         line_up(queue, task);
     } else if (task->state == TASK_CLAIMED) {
         if (!task->holds_group) hold_claimed(queue, task, LANE_GROUP, task->group);

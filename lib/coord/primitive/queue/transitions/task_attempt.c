@@ -13,6 +13,7 @@
 #include "coord/primitive/queue/transitions/queue_event.h"
 #include "coord/primitive/queue/transitions/queue_lane.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 
 /* Notes in the original that its copy has been completed. The note outlives the copy. */
 static void dead_letter_completed(struct apply *apply, const struct task *copy)
@@ -104,7 +105,10 @@ void task_end_attempt(struct queue *queue, struct task *task, enum attempt_end e
 
 void task_cancel(struct queue *queue, struct task *task, struct slice reason)
 {
-    if (task->state == TASK_CLAIMED) task_end_attempt(queue, task, ATTEMPT_CANCELLED, slice_of(NULL, 0));
+    if (task->state == TASK_CLAIMED) {
+        task_take_away(queue, task);
+        task_end_attempt(queue, task, ATTEMPT_CANCELLED, slice_of(NULL, 0));
+    }
     if (reason.size) task->cancel_reason = reason;
     task_enter(queue, task, TASK_CANCELLED);
 }

@@ -8,12 +8,16 @@
 #include "coord/primitive/queue/transitions/queue_dead_letter.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_retry.h"
 
 void task_die(struct queue *queue, struct task *task, enum dead_reason reason)
 {
     enum attempt_end end = reason == DEAD_DEADLINE ? ATTEMPT_DEADLINE : ATTEMPT_CANCELLED;
-    if (task->state == TASK_CLAIMED) task_end_attempt(queue, task, end, slice_of(NULL, 0));
+    if (task->state == TASK_CLAIMED) {
+        task_take_away(queue, task);
+        task_end_attempt(queue, task, end, slice_of(NULL, 0));
+    }
     task_bury(queue, task, reason);
 }
 

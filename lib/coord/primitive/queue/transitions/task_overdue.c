@@ -8,6 +8,7 @@
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
 #include "coord/primitive/queue/transitions/task_failure.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 
 void task_run_timer(struct queue *queue, struct task *task)
 {
@@ -27,6 +28,16 @@ bool task_end_if_overdue(struct queue *queue, struct task *task)
     bool ended = false;
     for (; task_is_overdue(queue->apply, task); ended = true) task_run_timer(queue, task);
     return ended;
+}
+
+bool task_worker_stopped(struct queue *queue, uint64_t id, uint64_t token)
+{
+    struct apply *apply = queue->apply;
+    struct task task;
+    if (!rule_holds(apply, RULE_FORMER_HOLDERS)) return false;
+    bool ended = task_get(apply, id, &task) && slice_equal(task.queue, queue->name) &&
+                 task.state == TASK_CLAIMED && task.token == token && task_end_if_overdue(queue, &task);
+    return task_former_finishes(queue, id, token) || ended;
 }
 
 void task_catch_up(struct apply *apply, struct slice queue_name, uint64_t id)

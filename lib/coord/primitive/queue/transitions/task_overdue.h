@@ -13,5 +13,7 @@ bool task_end_if_overdue(struct queue *queue, struct task *task);
 void task_catch_up(struct apply *apply, struct slice queue_name, uint64_t id);
 /* Does the work of the task's timer, which must be due. */
 void task_run_timer(struct queue *queue, struct task *task);
+/* Handles a worker's report on an attempt whose claim has ended, or is overdue. Returns true if the queue has changed. */
+bool task_worker_stopped(struct queue *queue, uint64_t id, uint64_t token);
 
 #endif

@@ -576,13 +576,17 @@ public final class Api {
         @Override public String operationName() { return "election.break"; }
         @Override public Class<ElectionBroken> resultType() { return ElectionBroken.class; }
         public ElectionBreakArgs reason(String reason) { return with("reason", reason); }
+        public ElectionBreakArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     public record ElectionBroken(
             String name,
             String candidate,
             long token,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public ElectionBroken(String name, String candidate, long token, String warning) { this(name, candidate, token, null, warning); }
+    }
 
     /** The operation {@code election.campaign}. */
     public static ElectionCampaignArgs electionCampaign(String name, String candidate) { return new ElectionCampaignArgs().with("name", name).with("candidate", candidate); }
@@ -600,6 +604,7 @@ public final class Api {
         public ElectionCampaignArgs preempt(boolean preempt) { return with("preempt", preempt); }
         public ElectionCampaignArgs maxHold(Duration maxHold) { return with("max_hold", maxHold); }
         public ElectionCampaignArgs askToYield(boolean askToYield) { return with("ask_to_yield", askToYield); }
+        public ElectionCampaignArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     public record ElectionTerm(
@@ -691,7 +696,10 @@ public final class Api {
             List<ElectionPast> history,
             long revision,
             @JsonName("yield") YieldRequest yieldRequest,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public Election(String name, ElectionLeader leader, Long token, List<ElectionCandidate> candidates, long candidateCount, List<ElectionPast> history, long revision, YieldRequest yieldRequest, String warning) { this(name, leader, token, candidates, candidateCount, history, revision, yieldRequest, null, warning); }
+    }
 
     /** The operation {@code election.list}. */
     public static ElectionListArgs electionList() { return new ElectionListArgs(); }
@@ -715,7 +723,10 @@ public final class Api {
             ElectionLeader leader,
             Long token,
             long candidates,
-            long revision) {}
+            long revision,
+            @JsonName("next_grant_in_ms") Duration nextGrantIn) {
+        public ElectionItem(String name, ElectionLeader leader, Long token, long candidates, long revision) { this(name, leader, token, candidates, revision, null); }
+    }
 
     public record Elections(
             List<ElectionItem> elections,
@@ -877,12 +888,17 @@ public final class Api {
     /** The operation {@code group.delete}. */
     public static GroupDeleteArgs groupDelete(String group) { return new GroupDeleteArgs().with("group", group); }
 
-    public static final class GroupDeleteArgs extends Arguments<GroupDeleteArgs> implements Operation<Void> {
+    public static final class GroupDeleteArgs extends Arguments<GroupDeleteArgs> implements Operation<NextGrant> {
         private GroupDeleteArgs() {}
         @Override public String operationName() { return "group.delete"; }
-        @Override public Class<Void> resultType() { return Void.class; }
+        @Override public Class<NextGrant> resultType() { return NextGrant.class; }
         public GroupDeleteArgs force(boolean force) { return with("force", force); }
+        public GroupDeleteArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
+
+    public record NextGrant(
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {}
 
     /** The operation {@code group.drain}. */
     public static GroupDrainArgs groupDrain(String group, String id) { return new GroupDrainArgs().with("group", group).with("id", id); }
@@ -907,7 +923,10 @@ public final class Api {
             @JsonName("heartbeat_in_ms") Duration heartbeatIn,
             @JsonName("expires_in_ms") Duration expiresIn,
             @JsonName("cluster_level") Long clusterLevel,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public GroupMemberJoined(String group, String id, long token, String state, String lease, Duration ttl, Duration heartbeatIn, Duration expiresIn, Long clusterLevel, String warning) { this(group, id, token, state, lease, ttl, heartbeatIn, expiresIn, clusterLevel, null, warning); }
+    }
 
     /** The operation {@code group.fail}. */
     public static GroupFailArgs groupFail(String group, String id) { return new GroupFailArgs().with("group", group).with("id", id); }
@@ -995,7 +1014,10 @@ public final class Api {
             @JsonName("former_leader") String formerLeader,
             long eligible,
             long unhealthy,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public Group(String group, long alive, long suspect, long failed, long left, String leader, Long leaderToken, long guarded, String guardedSince, GroupConfig config, String created, long version, long revision, long ejected, long halfOpen, String guardedFor, String formerLeader, long eligible, long unhealthy, String warning) { this(group, alive, suspect, failed, left, leader, leaderToken, guarded, guardedSince, config, created, version, revision, ejected, halfOpen, guardedFor, formerLeader, eligible, unhealthy, null, warning); }
+    }
 
     /** The operation {@code group.get_member}. */
     public static GroupGetMemberArgs groupGetMember(String group, String id) { return new GroupGetMemberArgs().with("group", group).with("id", id); }
@@ -1050,7 +1072,10 @@ public final class Api {
             boolean sticky,
             boolean starting,
             @JsonName("health_reason") String healthReason,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public GroupMember(String id, String state, String address, long weight, String zone, String version, List<String> tags, Json meta, double load, String health, double inflight, double capacity, Json metrics, String asOf, long token, String lease, Duration expiresIn, Duration ttl, String joined, String since, boolean eligible, boolean guarded, boolean leads, String probationUntil, String ejectedUntil, long flaps, String breaker, String halfOpenUntil, GroupMemberCalls calls, boolean sticky, boolean starting, String healthReason, String warning) { this(id, state, address, weight, zone, version, tags, meta, load, health, inflight, capacity, metrics, asOf, token, lease, expiresIn, ttl, joined, since, eligible, guarded, leads, probationUntil, ejectedUntil, flaps, breaker, halfOpenUntil, calls, sticky, starting, healthReason, null, warning); }
+    }
 
     /** The operation {@code group.heartbeat}. */
     public static GroupHeartbeatArgs groupHeartbeat(String group, String id, long token) { return new GroupHeartbeatArgs().with("group", group).with("id", id).with("token", token); }
@@ -1233,6 +1258,7 @@ public final class Api {
         public GroupJoinArgs onConflict(String onConflict) { return with("on_conflict", onConflict); }
         public GroupJoinArgs initialHealth(String initialHealth) { return with("initial_health", initialHealth); }
         public GroupJoinArgs resume(boolean resume) { return with("resume", resume); }
+        public GroupJoinArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     /** The operation {@code group.leader_ack}. */
@@ -1247,13 +1273,14 @@ public final class Api {
     /** The operation {@code group.leave}. */
     public static GroupLeaveArgs groupLeave(String group, String id) { return new GroupLeaveArgs().with("group", group).with("id", id); }
 
-    public static final class GroupLeaveArgs extends Arguments<GroupLeaveArgs> implements Operation<Void> {
+    public static final class GroupLeaveArgs extends Arguments<GroupLeaveArgs> implements Operation<NextGrant> {
         private GroupLeaveArgs() {}
         @Override public String operationName() { return "group.leave"; }
-        @Override public Class<Void> resultType() { return Void.class; }
+        @Override public Class<NextGrant> resultType() { return NextGrant.class; }
         public GroupLeaveArgs token(long token) { return with("token", token); }
         public GroupLeaveArgs force(boolean force) { return with("force", force); }
         public GroupLeaveArgs failed(boolean failed) { return with("failed", failed); }
+        public GroupLeaveArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     /** The operation {@code group.list}. */
@@ -1502,7 +1529,10 @@ public final class Api {
             Long token,
             String next,
             String since,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public GroupShard(long number, String state, String owner, Long token, String next, String since, String warning) { this(number, state, owner, token, next, since, null, warning); }
+    }
 
     /** The operation {@code group.shards}. */
     public static GroupShardsArgs groupShards(String group) { return new GroupShardsArgs().with("group", group); }
@@ -2162,10 +2192,11 @@ public final class Api {
     /** The operation {@code lease.revoke}. */
     public static LeaseRevokeArgs leaseRevoke(String id) { return new LeaseRevokeArgs().with("id", id); }
 
-    public static final class LeaseRevokeArgs extends Arguments<LeaseRevokeArgs> implements Operation<Void> {
+    public static final class LeaseRevokeArgs extends Arguments<LeaseRevokeArgs> implements Operation<NextGrant> {
         private LeaseRevokeArgs() {}
         @Override public String operationName() { return "lease.revoke"; }
-        @Override public Class<Void> resultType() { return Void.class; }
+        @Override public Class<NextGrant> resultType() { return NextGrant.class; }
+        public LeaseRevokeArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     /** The operation {@code limit.get}. */
@@ -2314,12 +2345,16 @@ public final class Api {
         @Override public Class<LockBroken> resultType() { return LockBroken.class; }
         public LockBreakArgs reason(String reason) { return with("reason", reason); }
         public LockBreakArgs ifToken(long ifToken) { return with("if_token", ifToken); }
+        public LockBreakArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     public record LockBroken(
             String name,
             long ended,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public LockBroken(String name, long ended, String warning) { this(name, ended, null, warning); }
+    }
 
     /** The operation {@code lock.check}. */
     public static LockCheckArgs lockCheck(String name, long token) { return new LockCheckArgs().with("name", name).with("token", token); }
@@ -2415,7 +2450,10 @@ public final class Api {
             @JsonName("delayed_ms") Duration delayed,
             long revision,
             @JsonName("yield") YieldRequest yieldRequest,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public LockView(String name, String mode, Long token, Long limit, long used, List<LockHolder> holders, List<LockWaiter> waiters, long waiterCount, List<LockPast> history, Duration delayed, long revision, YieldRequest yieldRequest, String warning) { this(name, mode, token, limit, used, holders, waiters, waiterCount, history, delayed, revision, yieldRequest, null, warning); }
+    }
 
     /** The operation {@code lock.list}. */
     public static LockListArgs lockList() { return new LockListArgs(); }
@@ -2455,7 +2493,10 @@ public final class Api {
             long revision,
             LockHeldBy holder,
             @JsonName("holder_list") List<LockHolder> holderList,
-            @JsonName("waiter_list") List<LockWaiter> waiterList) {}
+            @JsonName("waiter_list") List<LockWaiter> waiterList,
+            @JsonName("next_grant_in_ms") Duration nextGrantIn) {
+        public LockItem(String name, String mode, Long token, long holders, long waiters, long revision, LockHeldBy holder, List<LockHolder> holderList, List<LockWaiter> waiterList) { this(name, mode, token, holders, waiters, revision, holder, holderList, waiterList, null); }
+    }
 
     public record Locks(
             List<LockItem> locks,
@@ -2572,7 +2613,10 @@ public final class Api {
             String by,
             @JsonName("expires_in_ms") Duration expiresIn,
             @JsonName("period_ms") Duration period,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public Once(String name, String state, Long token, String lease, String owner, String since, String ended, String reopens, Json result, boolean atMostOnce, Duration window, long revision, String by, Duration expiresIn, Duration period, String warning) { this(name, state, token, lease, owner, since, ended, reopens, result, atMostOnce, window, revision, by, expiresIn, period, null, warning); }
+    }
 
     /** The operation {@code once.complete}. */
     public static OnceCompleteArgs onceComplete(String name, long token) { return new OnceCompleteArgs().with("name", name).with("token", token); }
@@ -2721,6 +2765,7 @@ public final class Api {
         public QueueCancelArgs grace(Duration grace) { return with("grace", grace); }
         public QueueCancelArgs token(long token) { return with("token", token); }
         public QueueCancelArgs ifUnclaimed(boolean ifUnclaimed) { return with("if_unclaimed", ifUnclaimed); }
+        public QueueCancelArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     public record TaskTold(
@@ -2735,7 +2780,10 @@ public final class Api {
             @JsonName("dead_reason") String deadReason,
             @JsonName("cancel_requested") boolean cancelRequested,
             @JsonName("cancel_reason") String cancelReason,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public TaskTold(String id, String queue, String state, long attempts, long failures, long losses, long releases, String notBefore, String deadReason, boolean cancelRequested, String cancelReason, String warning) { this(id, queue, state, attempts, failures, losses, releases, notBefore, deadReason, cancelRequested, cancelReason, null, warning); }
+    }
 
     /** The operation {@code queue.claim}. */
     public static QueueClaimArgs queueClaim(String queue) { return new QueueClaimArgs().with("queue", queue); }
@@ -2778,7 +2826,10 @@ public final class Api {
             String error,
             @JsonName("dead_reason") String deadReason,
             Map<String, String> headers,
-            String queue) {}
+            String queue,
+            @JsonName("ends_in_ms") Duration endsIn) {
+        public ClaimedTask(String id, long token, Json payload, long attempt, long attempts, long failures, long losses, long priority, String key, String group, String lease, Duration expiresIn, String enqueuedAt, Duration timeout, String deadline, Json progress, String origin, List<TaskInput> inputs, String error, String deadReason, Map<String, String> headers, String queue) { this(id, token, payload, attempt, attempts, failures, losses, priority, key, group, lease, expiresIn, enqueuedAt, timeout, deadline, progress, origin, inputs, error, deadReason, headers, queue, null); }
+    }
 
     public record QueueClaimed(
             String queue,
@@ -2821,12 +2872,16 @@ public final class Api {
         @Override public String operationName() { return "queue.delete"; }
         @Override public Class<QueueDeleted> resultType() { return QueueDeleted.class; }
         public QueueDeleteArgs force(boolean force) { return with("force", force); }
+        public QueueDeleteArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     public record QueueDeleted(
             String queue,
             long tasks,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public QueueDeleted(String queue, long tasks, String warning) { this(queue, tasks, null, warning); }
+    }
 
     /** The operation {@code queue.drain}. */
     public static QueueDrainArgs queueDrain(String queue) { return new QueueDrainArgs().with("queue", queue); }
@@ -2988,7 +3043,10 @@ public final class Api {
             @JsonName("cancel_requested") boolean cancelRequested,
             @JsonName("cancel_reason") String cancelReason,
             @JsonName("timeout_left_ms") Duration timeoutLeft,
-            String warning) {}
+            @JsonName("ends_in_ms") Duration endsIn,
+            String warning) {
+        public TaskExtended(String id, String lease, Duration ttl, Duration expiresIn, boolean cancelRequested, String cancelReason, Duration timeoutLeft, String warning) { this(id, lease, ttl, expiresIn, cancelRequested, cancelReason, timeoutLeft, null, warning); }
+    }
 
     /** The operation {@code queue.fail}. */
     public static QueueFailArgs queueFail(String queue, String id, long token) { return new QueueFailArgs().with("queue", queue).with("id", id).with("token", token); }
@@ -3081,7 +3139,10 @@ public final class Api {
             long revision,
             String by,
             Map<String, String> headers,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public Task(String id, String queue, String state, Json payload, long priority, String key, String group, long attempts, long failures, long losses, long releases, String worker, String error, String deadReason, boolean cancelRequested, String cancelReason, String enqueuedAt, String since, String notBefore, Long token, String lease, Duration expiresIn, Json result, Json progress, long maxAttempts, long maxLosses, List<String> after, long needs, String onDepFail, long dependants, String origin, String expires, String deadline, Duration timeout, List<QueueAttempt> history, long revision, String by, Map<String, String> headers, String warning) { this(id, queue, state, payload, priority, key, group, attempts, failures, losses, releases, worker, error, deadReason, cancelRequested, cancelReason, enqueuedAt, since, notBefore, token, lease, expiresIn, result, progress, maxAttempts, maxLosses, after, needs, onDepFail, dependants, origin, expires, deadline, timeout, history, revision, by, headers, null, warning); }
+    }
 
     /** The operation {@code queue.list}. */
     public static QueueListArgs queueList() { return new QueueListArgs(); }
@@ -3345,6 +3406,7 @@ public final class Api {
         public QueuePurgeArgs limit(long limit) { return with("limit", limit); }
         public QueuePurgeArgs cursor(String cursor) { return with("cursor", cursor); }
         public QueuePurgeArgs dryRun(boolean dryRun) { return with("dry_run", dryRun); }
+        public QueuePurgeArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
     }
 
     public record QueuePurged(
@@ -3353,7 +3415,10 @@ public final class Api {
             long kept,
             boolean more,
             String cursor,
-            String warning) {}
+            @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            String warning) {
+        public QueuePurged(String queue, long purged, long kept, boolean more, String cursor, String warning) { this(queue, purged, kept, more, cursor, null, warning); }
+    }
 
     /** The operation {@code queue.put}. */
     public static QueuePutArgs queuePut(String queue) { return new QueuePutArgs().with("queue", queue); }
@@ -4189,6 +4254,14 @@ public final class Api {
         public KvRangeArgs minCreateRevision(long minCreateRevision) { return with("min_create_revision", minCreateRevision); }
         public KvRangeArgs maxCreateRevision(long maxCreateRevision) { return with("max_create_revision", maxCreateRevision); }
         public KvRangeArgs atTime(Instant atTime) { return with("at_time", atTime); }
+    }
+
+    /** The operation {@code fence.check}. */
+    public static FenceCheckArgs fenceCheck(String name, long token) { return new FenceCheckArgs().with("name", name).with("token", token); }
+
+    public static final class FenceCheckArgs extends Arguments<FenceCheckArgs> implements Step {
+        private FenceCheckArgs() {}
+        @Override public String operationName() { return "fence.check"; }
     }
 
     public static QueueEnqueueManyArgsTasksItem queueEnqueueManyTasksItem() { return new QueueEnqueueManyArgsTasksItem(); }

@@ -1,0 +1,102 @@
+#include "coord/primitive/queue/transitions/task_former.h"
+
+#include "coord/budget.h"
+#include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/rows/task_row.h"
+#include "coord/primitive/queue/transitions/queue_lane.h"
+#include "coord/primitive/queue/transitions/task_retry.h"
+
+static const struct field note_fields[] = {
+    FIELD(1, TEXT, former_claim, group, "group"),
+    FIELD(2, TEXT, former_claim, key, "key"),
+    FIELD(3, BOOL, former_claim, holds_group, "holds_group"),
+    FIELD(4, BOOL, former_claim, holds_key, "holds_key"),
+};
+static const struct record note_record = RECORD("former_claim", former_claim, note_fields);
+
+struct former_claim task_former_claim(struct apply *apply, const struct former *former)
+{
+    struct former_claim claim;
+    former_read_note(apply, former, &note_record, &claim);
+    return claim;
+}
+
+struct former_object queue_formers(struct slice queue)
+{
+    return (struct former_object){.primitive = QUEUE_CODE, .name = queue};
+}
+
+static struct former_object formers_of_task(const struct queue *queue, uint64_t id)
+{
+    return (struct former_object){QUEUE_CODE, queue->name, task_tag(queue->apply, id)};
+}
+
+uint64_t queue_former_wait(const struct queue *queue)
+{
+    return queue->row.formers ? former_wait(queue->apply, queue_formers(queue->name)) : 0;
+}
+
+void task_take_away(struct queue *queue, struct task *task)
+{
+    struct apply *apply = queue->apply;
+    if (!former_must_wait(apply, queue->assume_dead) || task_claim_is_provisional(apply, task)) return;
+    struct former_claim claim = {task->group, task->key, task->holds_group, task->holds_key};
+    struct former former = {.object = formers_of_task(queue, task->id),
+                            .token = task->token,
+                            .lease = task->lease,
+                            .owner = task->worker,
+                            .note = former_note(apply, &note_record, &claim)};
+    if (!former_add(apply, &former, task_tag(apply, task->id))) return;
+    task->former_wait = former.wait;
+    task->holds_group = task->holds_key = false;
+    queue->row.formers++;
+}
+
+/* A task that is ready again enters its lanes before the slots are freed, so that it stays ahead of later tasks. */
+void task_former_gone(struct queue *queue, const struct former *former)
+{
+    struct former_claim claim = task_former_claim(queue->apply, former);
+    struct slice part = former->object.part;
+    struct task task;
+    uint64_t id;
+    CHECK(take_u64be(&part, &id));
+    queue_forget_former(queue);
+    if (task_get(queue->apply, id, &task)) {
+        task.former_wait = 0;
+        if (task.stage == STAGE_FORMER) lane_enter(queue, &task);
+        task_put(queue->apply, &task);
+    }
+    struct task slots = {.group = claim.group,
+                         .key = claim.key,
+                         .holds_group = claim.holds_group,
+                         .holds_key = claim.holds_key};
+    lane_give_back(queue, &slots, false);
+}
+
+bool task_former_finishes(struct queue *queue, uint64_t id, uint64_t token)
+{
+    struct former former;
+    if (!queue->row.formers || !former_reports_stop(queue->apply, formers_of_task(queue, id), token, &former))
+        return false;
+    task_former_gone(queue, &former);
+    return true;
+}
+
+bool queue_formers_remove(struct queue *queue, uint64_t id, struct slice group)
+{
+    struct apply *apply = queue->apply;
+    struct former_object object = id ? formers_of_task(queue, id) : queue_formers(queue->name);
+    struct key from = {.size = 0};
+    struct former former;
+    size_t removed = 0;
+    while (queue->row.formers && removed < QUEUE_MANY_MAX && former_next(apply, object, &from, &former)) {
+        if (!group.size || slice_equal(group, task_former_claim(apply, &former).group)) {
+            former_remove(apply, &former);
+            task_former_gone(queue, &former);
+            removed++;
+        }
+        if (budget_moved_over(apply, MOVED_STOP)) break;
+    }
+    return removed;
+}

@@ -1,0 +1,32 @@
+/* Claims that are taken away (grant/former.h). The former worker keeps the slots of its group, its key and its queue,
+ * also if the task or the queue is deleted. If the task becomes ready again, it waits for that worker. */
+#ifndef COORDD_COORD_PRIMITIVE_QUEUE_TRANSITIONS_TASK_FORMER_H
+#define COORDD_COORD_PRIMITIVE_QUEUE_TRANSITIONS_TASK_FORMER_H
+
+#include "coord/primitive/queue/queue.h"
+
+/* What a former worker occupies. */
+struct former_claim {
+    struct slice group, key;
+    bool holds_group, holds_key;
+};
+struct former_claim task_former_claim(struct apply *apply, const struct former *former);
+/* Names the former workers of a queue. */
+struct former_object queue_formers(struct slice queue);
+/* Returns the lease whose remaining time is the queue's `next_grant_in_ms`, or 0. */
+uint64_t queue_former_wait(const struct queue *queue);
+
+/* Call this before a claim ends without its worker's consent. It respects queue->assume_dead. */
+void task_take_away(struct queue *queue, struct task *task);
+
+/* After each of these functions, loaded tasks are stale, and the caller dispatches and saves the queue. */
+
+/* Frees the slots of a former worker that has been removed. */
+void task_former_gone(struct queue *queue, const struct former *former);
+/* Handles the end of an attempt with a token that is not current. Returns true if that has removed a former worker. */
+bool task_former_finishes(struct queue *queue, uint64_t id, uint64_t token);
+/* Removes former workers that a caller has declared dead, and returns whether there were any. `id` selects one task
+ * unless it is 0, and `group` one group unless it is empty. One call removes at most QUEUE_MANY_MAX. */
+bool queue_formers_remove(struct queue *queue, uint64_t id, struct slice group);
+
+#endif

@@ -1,0 +1,112 @@
+// links: api lib support
+/* The wait for a former holder, where a script cannot show it. The scripts named *_taken_away have the other rules. */
+#include "coord/grant/former.h"
+#include "coord/lease/lease.h"
+#include "tests/unit/cmocka_all.h"
+#include "tests/unit/coord_world.h"
+
+#include <stdio.h>
+
+static char json[200];
+#define JSON(...) (snprintf(json, sizeof json, __VA_ARGS__), json)
+#define DO(name, ...) coord_world_do(world, name, JSON(__VA_ARGS__))
+
+static unsigned long long create_lease(struct coord_world *world)
+{
+    DO("lease.create", "{\"ttl\":\"9s\"}");
+    return world->index << LEASE_ENTRY_BITS;
+}
+
+static void begin_reading(struct coord_world *world, struct apply *apply)
+{
+    apply_begin(apply, world->rows, &world->arena, world->index, 1, world->time_ms);
+}
+
+static void end_lease(struct coord_world *world, uint64_t lease, enum end_reason reason)
+{
+    struct apply apply;
+    apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
+    lease_end(&apply, lease, reason);
+}
+
+static void the_wait_on_a_living_lease_has_a_timer_with_its_ttl(void **state)
+{
+    struct coord_world *world = *state;
+    struct apply apply;
+    struct lease_row timer;
+    DO("lock.acquire", "{\"name\":\"a\",\"lease\":\"L%llx\"}", create_lease(world));
+    DO("lock.break", "{\"name\":\"a\"}");
+    begin_reading(world, &apply);
+    assert_true(lease_get(&apply, world->index << LEASE_ENTRY_BITS, &timer));
+    assert_int_equal(timer.ttl_ms, 9000);
+    assert_int_equal(DO("lock.acquire", "{\"name\":\"a\"}"), OUTCOME_LOCK_HELD);
+    end_lease(world, timer.id, END_EXPIRED);
+    assert_int_equal(DO("lock.acquire", "{\"name\":\"a\"}"), OUTCOME_CREATED);
+}
+
+/* Only a new session of the node ends a lease for this reason. */
+static void the_wait_for_a_hold_stream_outlasts_a_restart_of_its_node(void **state)
+{
+    struct coord_world *world = *state;
+    unsigned long long session = create_lease(world);
+    DO("lock.acquire", "{\"name\":\"a\",\"lease\":\"L%llx\"}", session);
+    DO("lock.break", "{\"name\":\"a\"}");
+    end_lease(world, session, END_CLIENT_GONE);
+    assert_int_equal(DO("lock.acquire", "{\"name\":\"a\"}"), OUTCOME_LOCK_HELD);
+}
+
+/* Starts a renewal, runs the two commands during its read round, and returns its response. */
+static const struct answer *renew_across(struct coord_world *world, const char *name, const char *arguments,
+                                         const char *const commands[4])
+{
+    struct apply before, after;
+    void *args;
+    const struct operation *renewal = read_command(world, name, arguments, &args);
+    struct arena kept = {0};
+    args = record_copy(renewal->args, args, &kept, NULL, NULL);
+    apply_begin(&before, world->rows, &kept, world->index, 1, world->time_ms);
+    renewal->renews(&before, args);
+    assert_int_equal(before.renewal_count, 1);
+    for (size_t i = 0; i < 4 && commands[i]; i += 2) coord_world_do(world, commands[i], commands[i + 1]);
+    before.renewals[0].renewed = true;
+    begin_reading(world, &after);
+    renewal->renewed(&after, record_copy(renewal->args, args, &world->arena, NULL, NULL), before.renewals, 1);
+    arena_free(&kept);
+    return after.answers.first;
+}
+
+static void a_renewal_fails_if_the_term_was_taken_during_its_round(void **state)
+{
+    struct coord_world *world = *state;
+    DO("election.campaign", "{\"name\":\"e\",\"candidate\":\"a\",\"lease\":\"L%llx\"}", create_lease(world));
+    const struct answer *answer = renew_across(
+        world, "election.renew", JSON("{\"name\":\"e\",\"token\":%llu}", (unsigned long long)world->index),
+        (const char *[]){"election.break", "{\"name\":\"e\",\"assume_dead\":true}", "election.campaign",
+                         "{\"name\":\"e\",\"candidate\":\"b\"}"});
+    assert_int_equal(answer->outcome, OUTCOME_NOT_LEADER);
+}
+
+static void a_batch_of_heartbeats_reports_a_member_that_was_replaced_during_its_round(void **state)
+{
+    struct coord_world *world = *state;
+    DO("group.put", "{\"group\":\"g\",\"leader\":true}");
+    DO("group.join", "{\"group\":\"g\",\"id\":\"m\"}");
+    const struct answer *answer =
+        renew_across(world, "group.heartbeats",
+                     JSON("{\"members\":[{\"group\":\"g\",\"id\":\"m\",\"token\":%llu}]}",
+                          (unsigned long long)world->index),
+                     (const char *[]){"group.join", "{\"group\":\"g\",\"id\":\"m\"}", NULL, NULL});
+    const struct field *gone = record_field(answer->shape, SLICE("gone"));
+    assert_int_equal(((const struct list *)((const char *)answer->data + gone->offset))->count, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        COORD_TEST(the_wait_on_a_living_lease_has_a_timer_with_its_ttl),
+        COORD_TEST(the_wait_for_a_hold_stream_outlasts_a_restart_of_its_node),
+        COORD_TEST(a_renewal_fails_if_the_term_was_taken_during_its_round),
+        COORD_TEST(a_batch_of_heartbeats_reports_a_member_that_was_replaced_during_its_round),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
