@@ -25,10 +25,24 @@ void *map_get(const struct map *map, uint64_t key)
     return map->count ? map->slots[find(map, key)].value : NULL;
 }
 
+enum { FIRST_CAPACITY = 16 };
+
+static size_t room_of(size_t capacity)
+{
+    return capacity / 4 * 3;
+}
+
+struct map_size map_size_for(size_t count)
+{
+    size_t capacity = FIRST_CAPACITY;
+    while (room_of(capacity) < count) capacity *= 2;
+    return (struct map_size){capacity * sizeof(struct map_slot), room_of(capacity / 2)};
+}
+
 static void grow(struct map *map)
 {
     struct map old = *map;
-    map->capacity = old.capacity ? old.capacity * 2 : 16;
+    map->capacity = old.capacity ? old.capacity * 2 : FIRST_CAPACITY;
     map->slots = memory_new(map->capacity * sizeof *map->slots);
     for (size_t i = 0; i < old.capacity; i++)
         if (old.slots[i].key) map->slots[find(map, old.slots[i].key)] = old.slots[i];
@@ -38,7 +52,7 @@ static void grow(struct map *map)
 void map_put(struct map *map, uint64_t key, void *value)
 {
     CHECK(key != 0 && value);
-    if (map->count * 4 >= map->capacity * 3) grow(map);
+    if (map->count >= room_of(map->capacity)) grow(map);
     size_t at = find(map, key);
     if (!map->slots[at].key) map->count++;
     map->slots[at] = (struct map_slot){key, value};

@@ -24,6 +24,13 @@ void *map_get(const struct map *map, uint64_t key);
 void map_put(struct map *map, uint64_t key, void *value);
 /* Returns the removed value, or NULL if the key was absent. */
 void *map_remove(struct map *map, uint64_t key);
+/* The size of the table that holds `count` entries. */
+struct map_size {
+    size_t bytes;
+    size_t
+        grown_at; /* The count at which it replaced a table of half its size. Both existed at that moment. */
+};
+struct map_size map_size_for(size_t count);
 void map_free(struct map *map);
 
 #endif

@@ -2,6 +2,7 @@
 /* The safety rules of lib/coord/lease/README.md that concern log entries and the beginning of a term. */
 #include "base/resource.h"
 #include "coord/primitive/diagnosis/symptom.h"
+#include "coord/primitive/queue/contract/queue_claim_fields.h"
 #include "coordd/node/leader/lease_capacity.h"
 #include "tests/unit/node/leader_world.h"
 
@@ -135,6 +136,22 @@ static void a_full_leader_rejects_only_what_would_create_a_lease(void **state)
     assert_true(is_rejected("election.campaign", "name=a candidate=b"));
     assert_true(is_rejected("group.join", "group=a id=b"));
     assert_true(is_rejected("znode.connect", "timeout=10s"));
+    assert_true(is_rejected("lock.acquire", "name=a lease=L100000 max_hold=1h"));
+    assert_true(is_rejected("lock.acquire", "name=a lease=L100000 delay=1m"));
+    assert_true(is_rejected("lock.acquire_many", "names=a lease=L100000 max_hold=1h"));
+    assert_true(is_rejected("lock.take", "name=a max_hold=1h"));
+    assert_true(is_rejected("lock.release", "name=a token=1 cooldown=1h"));
+    assert_true(is_rejected("lock.break", "name=a"));
+    assert_true(is_rejected("election.campaign", "name=a candidate=b lease=L100000 max_hold=1h"));
+    assert_true(is_rejected("election.campaign", "name=a candidate=b lease=L100000 preempt=true"));
+    assert_true(is_rejected("queue.claim", "queue=a"));
+    assert_true(is_rejected("once.begin", "name=a"));
+    assert_true(
+        lease_capacity_rejects(&world.leader, operation_by_name(SLICE("queue.next")),
+                               &(struct queue_next_args){.claim = &(struct claim_ask){.ttl_ms = 55000}}));
+    assert_false(is_rejected("queue.next", "queue=a"));
+    assert_false(is_rejected("lock.release", "name=a token=1"));
+    assert_false(is_rejected("lock.break", "name=a assume_dead=true"));
     assert_false(is_rejected("kv.put", "key=a value=b"));
     assert_false(is_rejected("kv.put", "key=a value=b lease=L100000"));
     assert_false(is_rejected("lock.acquire", "name=a lease=L100000"));
@@ -162,6 +179,8 @@ static void the_limit_precedes_a_doubling_that_does_not_fit(void **state)
     assert_in_range(limit_with(320 << 20), DOUBLING - DOUBLING / 100, DOUBLING - 10000);
     assert_in_range(limit_with(640 << 20), 2 * (DOUBLING - DOUBLING / 100), 2 * (DOUBLING - 10000));
     assert_true(limit_with(384 << 20) > DOUBLING);
+    assert_in_range(limit_with(96 << 20), 300000, DOUBLING / 4 - 3000);
+    assert_in_range(limit_with(64 << 20), 100000, DOUBLING / 8 - 1500);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)

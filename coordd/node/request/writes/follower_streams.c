@@ -4,10 +4,10 @@
 #include "coord/coord.h"
 #include "coord/lease/lease.h"
 #include "coordd/node/context.h"
-#include "coordd/node/leader/lease_capacity.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/propose.h"
 #include "coordd/node/request/session.h"
+#include "coordd/node/request/writes/refusal.h"
 
 static struct follower_stream *stream_of(struct node *node, uint64_t from)
 {
@@ -55,11 +55,9 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
     if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
     too_large = too_large || item->args.size > command_args_max(operation, args);
     /* A follower rejects an oversized command itself, but a faulty one must not put it into the log. */
-    bool is_full = too_large || space_refusal(node, operation, args);
-    enum outcome outcome = is_full                                         ? OUTCOME_STORAGE_FULL
-                           : suspension_covers(node, operation, args)      ? OUTCOME_OPERATION_SUSPENDED
-                           : lease_capacity_rejects(node, operation, args) ? OUTCOME_OVERLOADED
-                                                                           : OUTCOME_OK;
+    const char *shortage;
+    enum outcome outcome =
+        too_large ? OUTCOME_STORAGE_FULL : refusal_of_leader(node, operation, args, &shortage);
     if (outcome != OUTCOME_OK) {
         struct wire_refuse refuse = {stream->session, item->number, outcome, node->leader.term};
         node_send(node, stream->node, WIRE_REFUSE, &refuse);

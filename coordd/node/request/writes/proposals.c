@@ -23,7 +23,6 @@
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
 #include "coordd/node/context.h"
-#include "coordd/node/leader/lease_capacity.h"
 #include "coordd/node/disk/space_recovery.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/propose.h"
@@ -31,6 +30,7 @@
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/handoffs/presence.h"
 #include "coordd/node/request/session.h"
+#include "coordd/node/request/writes/refusal.h"
 #include "coordd/peers/peers.h"
 
 #include <stdlib.h>
@@ -195,6 +195,18 @@ static void reject(struct node *node, struct ticket *ticket, enum resource resou
                       : resource_table[resource].message);
 }
 
+/* `refusal` is a result of refusal_of_leader. */
+static void fail_refused(struct node *node, struct proposal *proposal, enum outcome refusal,
+                         const char *shortage)
+{
+    if (refusal == OUTCOME_STORAGE_FULL)
+        fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, shortage);
+    else if (refusal == OUTCOME_OPERATION_SUSPENDED)
+        suspend_proposal(node, proposal, SUSPENDED_AT_LEADER_DETAIL);
+    else if (refusal == OUTCOME_OVERLOADED && proposal->call)
+        reject(node, &proposal->ticket, RESOURCE_LEASES);
+}
+
 static void queue_admitted(struct node *node)
 {
     link_window_sample(node);
@@ -273,14 +285,12 @@ static void propose_here(struct node *node)
     struct proposals *proposals = &node->request.proposals;
     while (has_next_to_send(node) && !batch_is_full(node) && !raft_transferring(node->raft)) {
         struct proposal *proposal = proposals->queued.first;
-        const char *refusal =
-            proposal->call ? space_refusal(node, proposal->operation, proposal->args) : NULL;
-        if (refusal) {
-            fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, refusal);
-            continue;
-        }
-        if (lease_capacity_rejects(node, proposal->operation, proposal->args) && proposal->call) {
-            reject(node, &proposal->ticket, RESOURCE_LEASES);
+        const char *shortage = NULL;
+        enum outcome refusal = proposal->call
+                                   ? refusal_of_leader(node, proposal->operation, proposal->args, &shortage)
+                                   : OUTCOME_OK;
+        if (refusal != OUTCOME_OK) {
+            fail_refused(node, proposal, refusal, shortage);
             continue;
         }
         if (!space_admits(node, proposal->operation, proposal->args)) return;
@@ -434,7 +444,9 @@ static void fail_rejected_before(struct node *node, const struct proposal *appli
     struct proposal *at = applied->link.previous, *before;
     for (; at && at->position && at->term == applied->term && at->session == applied->session; at = before) {
         before = at->link.previous;
-        fail_proposal(node, at, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
+        fail_proposal(
+            node, at, OUTCOME_NODE_UNAVAILABLE,
+            "the Raft leader has rejected the request, and its reason did not reach this node; retry");
     }
 }
 
@@ -529,10 +541,5 @@ void proposals_refused(struct node *node, const struct wire_refuse *refuse)
     struct proposal *proposal = map_get(&node->request.proposals.by_number, refuse->number);
     if (!proposal || proposal->session != refuse->session) return;
     if (proposal->term != refuse->term) return;
-    if (refuse->outcome == OUTCOME_STORAGE_FULL)
-        fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
-    else if (refuse->outcome == OUTCOME_OPERATION_SUSPENDED)
-        suspend_proposal(node, proposal, SUSPENDED_AT_LEADER_DETAIL);
-    else if (refuse->outcome == OUTCOME_OVERLOADED && proposal->call)
-        reject(node, &proposal->ticket, RESOURCE_LEASES);
+    fail_refused(node, proposal, (enum outcome)refuse->outcome, SPACE_LEADER_DETAIL);
 }
