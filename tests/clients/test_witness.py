@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import pytest
 
@@ -145,7 +146,7 @@ def a_node_crashes(scene: Scene, draw: random.Random) -> None:
 
 def holders_are_partitioned(scene: Scene, _: random.Random) -> None:
     holders = scene.holders()
-    late = [each.name for each in holders if each.contest in ("stream", "etcd")]
+    late = [each.name for each in holders if each.contest == "etcd"]
     with scene.excusing(Excuse([each.name for each in holders], late)):
         with contextlib.ExitStack() as stack:
             for each in holders:
@@ -183,12 +184,23 @@ def holders_crash_and_a_firewall_forgets_the_waiters(scene: Scene, _: random.Ran
 
 
 def a_firewall_forgets_the_holders(scene: Scene, _: random.Random) -> None:
-    with scene.excusing(Excuse(scene.names("stream", *FOREIGN), scene.names("stream", "etcd"))):
+    with scene.excusing(Excuse(scene.names("stream", *FOREIGN), scene.names("etcd"))):
         scene.forget(scene.holders())
         scene.lasts(TTL_S + 2)
 
 
 # --- the manual's procedures
+
+
+def an_operator_breaks_the_grants(scene: Scene, _: random.Random) -> None:
+    node = scene.cluster[scene.cluster.wait_leader()]
+    with scene.excusing(Excuse(losing=scene.names())):
+        for kind, holder in ("locks", "holder"), ("elections", "leader"):
+            held = [each["name"] for each in node.request("GET", f"/v1/{kind}")[2][kind] if each[holder]]
+            assert held
+            for name in held:
+                assert node.request("POST", f"/v1/{kind}/{quote(name, safe='')}/break")[0] == 200
+        scene.lasts(TTL_S + 2)
 
 
 def the_cluster_grows(scene: Scene, _: random.Random) -> None:
@@ -276,7 +288,7 @@ def test_exactly_one_program_works_through_random_faults(tmp_path: Path, drivers
     every: list[Fault] = [
         the_leader_freezes, a_follower_freezes, a_node_crashes, holders_are_partitioned, holders_are_paused,
         holders_crash_and_a_firewall_forgets_the_waiters, a_firewall_forgets_the_holders, rolling_restart, a_node_is_replaced,
-        the_majority_is_lost_and_recovered]
+        an_operator_breaks_the_grants, the_majority_is_lost_and_recovered]
     print("seed", seed := int(os.environ.get("TEST_WITNESS_SEED", 1)))
     cross(tmp_path, drivers, draw := random.Random(seed), faults())
 

@@ -11,6 +11,7 @@
 #define response_deducts_delay RULE(1)
 #define hold_outlasts_keepalive RULE(2)
 #define unconfirmed_deducts_doubt RULE(3)
+#define hold_outlasts_connection RULE(4)
 
 #define TTL 3
 
@@ -37,7 +38,9 @@ init {
                 belief = MAX(belief, (unconfirmed_deducts_doubt -> over - doubt : over)) }
     :: d_step { streams && !stream_ended -> printf("the node sends a keepalive\n"); reported = left; belief = left }
     :: d_step { streams && !stream_ended -> printf("the node ends the stream\n"); stream_ended = 1 }
-    :: d_step { streams -> printf("the holder closes the stream\n"); stream_ended = 1; belief = 0; reported = 0 }
+    :: d_step { streams -> printf("the connection closes, which the holder may not see\n"); stream_ended = 1;
+                reported = (hold_outlasts_connection -> reported : 0) }
+    :: d_step { streams -> printf("the holder stops, and releases the grant\n"); stream_ended = 1; belief = 0; gone = 1 }
     :: d_step { stream_ended && (!reported || !hold_outlasts_keepalive) -> printf("the node releases the grant\n"); gone = 1 }
     :: assert(!gone || !belief)
     od

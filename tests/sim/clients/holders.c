@@ -149,7 +149,6 @@ static void question(struct holder *holder)
 static void let_go(struct holder *holder)
 {
     bool dies = draw(4) == 0;
-    if (holder->grant) holder->grant->streamed_until_ms = 0;
     listener_close(&holder->listener);
     if (!dies) return;
     believers_died(holder->listener.who);

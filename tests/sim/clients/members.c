@@ -41,15 +41,20 @@ static size_t set_up; /* groups */
 static struct call *join(struct attendant *attendant, unsigned number, uint64_t *ttl_ms)
 {
     char line[LINE];
-    attendant->rejects = draw(3) == 0;
-    attendant->rejects ? beliefs_orphan(number) : beliefs_take_over(number);
+    unsigned how = (unsigned)draw(3);
+    bool takes_over = how == 1; /* It declares its predecessor dead. Otherwise that one lives on. */
+    attendant->rejects = how == 0;
+    takes_over ? beliefs_take_over(number) : beliefs_orphan(number);
     /* One that may still be there is met in its own group. */
-    if (!attendant->group || !attendant->rejects) attendant->group = "vwxx"[draw(4)];
+    if (!attendant->group || takes_over) attendant->group = "vwxx"[draw(4)];
     attendant->own = (struct membership){.ttl_ms = 1000 + draw(draw(2) ? 6000 : 16000)};
     if (attendant->group == 'x') attendant->own.ttl_ms = 6000 + draw(10000);
     *ttl_ms = attendant->own.ttl_ms;
     snprintf(line, sizeof line, "group=%c id=m%u ttl=%llums zone=z%u%s%s", attendant->group, number,
-             (unsigned long long)*ttl_ms, number % 2, attendant->rejects ? " on_conflict=reject" : "",
+             (unsigned long long)*ttl_ms, number % 2,
+             attendant->rejects ? " on_conflict=reject"
+             : takes_over       ? " on_conflict=takeover"
+                                : "",
              attendant->rejects && *ttl_ms % 2 ? " resume=true" : "");
     return make_call("group.join", line);
 }

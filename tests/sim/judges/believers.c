@@ -43,6 +43,11 @@ void believers_promise(uint64_t lease, uint64_t until_ms)
     if (lease && until_ms > ledger_time(&promises, lease)) ledger_set_time(&promises, lease, until_ms);
 }
 
+uint64_t believers_promised_ms(uint64_t lease)
+{
+    return ledger_time(&promises, lease);
+}
+
 /* --- beliefs --- */
 
 const char *believers_root(const struct operation *operation)

@@ -29,6 +29,7 @@ const char *believers_root(const struct operation *operation);
 /* From the rest of the judge. */
 struct grant;
 void believers_promise(uint64_t lease, uint64_t until_ms); /* somebody was told that it lives until then */
-void believers_taken(struct grant *grant);                 /* without being asked for */
+uint64_t believers_promised_ms(uint64_t lease);
+void believers_taken(struct grant *grant); /* without being asked for */
 
 #endif

@@ -24,6 +24,7 @@
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 #include "coord/txn/txn.h"
+#include "tests/sim/judges/judge_former.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/judges/member_beliefs.h"
 #include "tests/sim/judges/queue_model.h"
@@ -178,7 +179,9 @@ static void member_event(const struct apply *apply, const struct command *comman
          goes = kind == GROUP_FAILED || kind == GROUP_LEFT;
     if (kind == GROUP_FAILED) check_guard(command, member);
     bool timed = command->operation == operation_lease_expire || command->operation == operation_timer;
-    if ((comes && member->up) || (goes && !timed)) beliefs_ordered(group->name, member->id);
+    if ((comes && member->up) || (goes && !timed))
+        (judge_former_takes_member(apply, command) ? beliefs_taken : beliefs_ordered)(group->name,
+                                                                                      member->id);
     check_breaker(event, member, comes || goes);
     if (comes && member->up) mark(MARK_MEMBER_TAKEN_OVER);
     if (kind == GROUP_DRAINING) member->draining = true;

@@ -16,6 +16,7 @@
 #include "coord/txn/txn.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/ending_leases.h"
+#include "tests/sim/judges/judge_former.h"
 #include "tests/sim/judges/judge_max_hold.h"
 #include "tests/sim/judges/kept.h"
 #include "tests/sim/judges/queue_model.h"
@@ -263,12 +264,13 @@ static void judge_fit(const struct grant *grant)
     uint64_t used = grant->permits;
     const struct grant *beside = NULL;
     for (const struct grant *other = grant->older; other; other = other->older) {
-        if (other->over) continue;
+        if (other->over && !judge_former_relies(other)) continue;
         beside = other;
         used += other->permits;
         if (grant->mode < LOCK_SHARED || other->mode != grant->mode)
-            sim_fail("%s is given by token %llu, although token %llu holds it", grant->thing->path,
-                     (number)grant->token, (number)other->token);
+            sim_fail("%s is given by token %llu, although token %llu %s", grant->thing->path,
+                     (number)grant->token, (number)other->token,
+                     other->over ? "may still be in use" : "holds it");
     }
     if (beside && grant->mode == LOCK_SEMAPHORE && used > limit_of(grant->thing))
         sim_fail("%s has %llu permits given, which are too many", grant->thing->path, (number)used);
@@ -307,7 +309,7 @@ static bool is_order(const struct command *command)
 /* Deferred work may go on with what an operator began: the reason tells. */
 static bool is_ordered(const struct command *command, uint64_t reason)
 {
-    return is_order(command) ||
+    return is_order(command) || judge_former_is_drop(command) ||
            (reason != END_RELEASED && reason != END_EXPIRED && reason != END_CLIENT_GONE);
 }
 
@@ -381,8 +383,11 @@ static void lock_event(const struct apply *apply, const struct command *command,
     } else if (code > LOCK_ENDED) {
         unsigned reason = code - LOCK_ENDED;
         end(apply, ledger_thing(event->path), of_event(event, "token"), is_ordered(command, reason));
+        struct grant *ended = ledger_grant(ledger_thing(event->path), of_event(event, "token"));
         if (reason == END_MAX_HOLD)
-            judge_max_hold_ended(ledger_grant(ledger_thing(event->path), of_event(event, "token")));
+            judge_max_hold_ended(ended);
+        else if (ended->ordered)
+            judge_former_ended(apply, command, ended);
     }
 }
 
@@ -396,7 +401,11 @@ static void election_event(const struct apply *apply, const struct command *comm
     } else if (event->kind->code == ELECTION_ENDED) {
         uint64_t reason = of_event(event, "reason");
         end(apply, ledger_thing(event->path), of_event(event, "token"), is_ordered(command, reason));
-        if (reason == ELECTION_END_MAX_HOLD) judge_max_hold_ended(ledger_thing(event->path)->newest);
+        struct grant *ended = ledger_thing(event->path)->newest;
+        if (reason == ELECTION_END_MAX_HOLD)
+            judge_max_hold_ended(ended);
+        else if (ended->ordered)
+            judge_former_ended(apply, command, ended);
     }
 }
 
@@ -412,6 +421,8 @@ static void task_event(const struct apply *apply, const struct command *command,
         bool lost = how == ATTEMPT_LOST && entry_is_expiry(command);
         bool undone = how == ATTEMPT_RELEASED && !is_order(command);
         end(apply, ledger_thing(event->path), of_event(event, "token"), !lost && !undone);
+        if (!lost && !undone && how != ATTEMPT_TIMEOUT)
+            judge_former_ended(apply, command, ledger_thing(event->path)->newest);
     }
 }
 
@@ -427,6 +438,7 @@ static void once_event(const struct apply *apply, const struct command *command,
     } else if (strcmp(name, "reopened") != 0 && thing->newest && !thing->newest->over) {
         bool died = strcmp(name, "abandoned") == 0 && entry_is_expiry(command);
         end(apply, thing, of_event(event, "token"), !died);
+        if (!died) judge_former_ended(apply, command, thing->newest);
     }
 }
 
@@ -507,6 +519,7 @@ void ledger_entry(const struct apply *apply, const struct command *command)
     note_session(apply, command);
     note_taken(command);
     kept_entry(apply);
+    judge_former_entry(apply, command);
     for (const struct lease_change *change = apply->lease_changes.first; change; change = change->link.next)
         if (!change->ttl_ms) map_put(&over, change->lease, &over);
     for (const struct event *event = apply->events.first; event; event = event->link.next) {

@@ -42,7 +42,8 @@ struct grant {
     bool over, ordered;              /* ordered: somebody asked for its end, or its time had come */
     uint64_t over_index;
     uint64_t promised_ms, max_hold_ended_ms; /* See judge_max_hold.c. */
-    uint64_t streamed_until_ms; /* The deadline of its hold stream, unless the holder has closed that. */
+    uint64_t streamed_until_ms;              /* The deadline of its hold stream. */
+    uint64_t relied_until_ms;                /* See judge_former.c. */
     struct grant *next_held, *previous_held;
 };
 

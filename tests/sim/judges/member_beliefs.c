@@ -20,6 +20,8 @@ static uint64_t lasts_ms[PROCESSES];     /* memberships */
 static char groups[PROCESSES];           /* in which */
 static uint64_t ordered_ms[CLIENTS_MAX]; /* when somebody ended one last: what was asked before is void */
 
+static char taken_in[CLIENTS_MAX]; /* The group in which a membership of it was taken away, or 0. */
+
 static uint64_t until_ms(const struct belief *belief)
 {
     uint64_t member_ms = lasts_ms[belief->who];
@@ -110,6 +112,25 @@ void beliefs_ordered(const char *group, const char *id)
     if (groups[member + CLIENTS_MAX] == *group) beliefs_end_all(member + CLIENTS_MAX);
 }
 
+void beliefs_taken(const char *group, const char *id)
+{
+    unsigned member = member_of(id);
+    if (strlen(group) != 1 || member >= CLIENTS_MAX) return;
+    if (taken_in[member] && taken_in[member] != *group) beliefs_ordered((char[]){taken_in[member], 0}, id);
+    taken_in[member] = *group;
+}
+
+void beliefs_end_taken(void)
+{
+    for (unsigned member = 0; member < CLIENTS_MAX; member++) {
+        char id[16];
+        if (!taken_in[member]) continue;
+        snprintf(id, sizeof id, "m%u", member);
+        beliefs_ordered((char[]){taken_in[member], 0}, id);
+        taken_in[member] = 0;
+    }
+}
+
 void beliefs_take_over(unsigned member)
 {
     beliefs_end_all(member);
@@ -119,7 +140,7 @@ void beliefs_take_over(unsigned member)
 void beliefs_replaced(unsigned member)
 {
     uint64_t lasts = lasts_ms[member + CLIENTS_MAX];
-    if (lasts > world.now_ms && !world.faults.wild_clocks)
+    if (lasts > world.now_ms && !taken_in[member] && !world.faults.wild_clocks)
         sim_fail("another m%u is let in although the one before is a member for %llu ms", member,
                  (unsigned long long)(lasts - world.now_ms));
 }

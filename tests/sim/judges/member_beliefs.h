@@ -27,5 +27,9 @@ void beliefs_ordered(const char *group, const char *id);
 /* Somebody who knows its token let go of a shard for it, which is an order too. What a member says late
  * itself is none. */
 void beliefs_given_up(const char *id, uint64_t shard, unsigned by);
+/* The membership was taken away, and its process believes on until beliefs_end_taken. */
+void beliefs_taken(const char *group, const char *id);
+/* A command may have spoken for those processes, or declared them dead. */
+void beliefs_end_taken(void);
 
 #endif
