@@ -44,8 +44,10 @@ static const struct usage usage = {
                  "If the cluster is unavailable, start COMMAND without a fencing token, and join when it is "
                  "back. The default of --wait becomes 0s",
                  true},
-                {"on-conflict", "reject",
-                 "Fail if a live member has the same ID (default: replace that member)", false},
+                {"on-conflict", "POLICY",
+                 "If a live member has the same ID: reject fails, and takeover declares that it has stopped "
+                 "(default: replace it, and inherit its shards and leadership when it has stopped)",
+                 true},
                 PIPE_OPTION}};
 
 enum { LOAD_MAX = 1000000000, ASSUMED_TTL_MS = 15000 };
@@ -54,7 +56,7 @@ struct member {
     const struct cli_args *args;
     char token[24];       /* "" until the member has joined */
     long reported_status; /* of the last rejected join that was reported */
-    bool drained, left;
+    bool drained, left, replaced;
     bool failure_reported; /* the last message about the health check said that it fails */
 };
 
@@ -70,9 +72,15 @@ static bool join(struct run *run, struct client *client, uint64_t until_ms, stru
 {
     struct member *member = run->context;
     struct buffer target = {0};
+    const char *policy = cli_option(member->args, "on-conflict");
     bool unhealthy = *run->check.failure;
     add_path(&target, member);
     cli_parameters(member->args, &target);
+    /* A takeover declares only the process before this one dead, so a rejoin does not repeat it. */
+    if (policy && !(*member->token && strcmp(policy, "takeover") == 0)) {
+        target_parameter(&target, "on_conflict");
+        target_add(&target, "%s", policy);
+    }
     if (unhealthy) {
         target_parameter(&target, "initial_health");
         target_add(&target, "fail");
@@ -219,6 +227,7 @@ static enum renewal_result renew(struct run *run, struct client *client, uint64_
     } else if (response_needs_upgrade(&response)) {
         renewal = RENEWAL_LOST;
     } else if (renewal == RENEWAL_LOST && response.status == 409) {
+        member->replaced = true;
         snprintf(run->lease.failure, sizeof run->lease.failure,
                  "another process has joined with the same ID");
     } else if (renewal == RENEWAL_LOST && must_leave(run)) {
@@ -252,8 +261,13 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     struct member *member = run->context;
     struct response response = {0};
     if (!*member->token) return true;
-    if (!member->left && !result->lost) leave(run, client, has_crashed(run, result), &response);
-    if (!member->left && !result->lost) cli_message(run->args, "cannot leave the group: %s", response.reason);
+    if (member->replaced) {
+        leave(run, client, false,
+              &response); /* It fails, but lets the successor have the shards and leadership. */
+    } else if (!member->left && !result->lost) {
+        leave(run, client, has_crashed(run, result), &response);
+        if (!member->left) cli_message(run->args, "cannot leave the group: %s", response.reason);
+    }
     response_free(&response);
     return member->left;
 }

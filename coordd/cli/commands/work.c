@@ -58,7 +58,7 @@ struct work {
     struct slice task_text; /* the task's raw JSON, which points into the response */
     char token[24];
     uint64_t received_ms; /* when the claim was read, which is the latest time at which the attempt began */
-    uint64_t limit_ms;    /* the task's timeout does not end the attempt before this time */
+    uint64_t limit_ms;    /* the task's timeout or deadline does not end the attempt before this time */
     uint64_t grace_ms;
     bool permanent; /* in the supervisor: the task's failure must not be retried */
     int signal;     /* the termination signal that this process received, or 0 */
@@ -74,9 +74,26 @@ static const char *task_id(const struct work *work)
     return json_string_value(json_object_get(work->task, "id"));
 }
 
-static uint64_t task_timeout_ms(const struct work *work)
+static uint64_t task_number(const struct work *work, const char *field)
 {
-    return (uint64_t)json_integer_value(json_object_get(work->task, "timeout_ms"));
+    return (uint64_t)json_integer_value(json_object_get(work->task, field));
+}
+
+/* Returns how long the claim can last at most, or 0. A cluster of 0.10.0 reports only the timeout. */
+static uint64_t time_limit_ms(const struct work *work)
+{
+    return task_number(work, task_number(work, "ends_in_ms") ? "ends_in_ms" : "timeout_ms");
+}
+
+static bool ends_by_deadline(const struct work *work)
+{
+    return json_is_string(json_object_get(work->task, "deadline")) &&
+           time_limit_ms(work) != task_number(work, "timeout_ms");
+}
+
+static bool is_cancelled(const struct response *extended)
+{
+    return json_is_true(json_object_get(extended->json, "cancel_requested"));
 }
 
 static void add_action_path(struct buffer *target, const struct work *work, const char *action)
@@ -85,20 +102,21 @@ static void add_action_path(struct buffer *target, const struct work *work, cons
     target_add(target, "%s?token=%s", action, work->token);
 }
 
-/* The response to a claim may have been delayed, so only a response to `extend` shows when the timeout ends.
+/* The response to a claim may have been delayed, so only a response to `extend` shows when the time limit ends.
  * The 1% allows for clock drift. Returns false if the response does not report the time left. */
 static bool read_limit(struct work *work, const struct response *extended)
 {
-    uint64_t left_ms = response_number(extended, "timeout_left_ms");
+    uint64_t left_ms = response_number(extended, "ends_in_ms");
+    if (!left_ms) left_ms = response_number(extended, "timeout_left_ms");
     if (!left_ms) return false;
     work->limit_ms =
-        lesser(extended->sent_ms + left_ms - left_ms / 100, work->received_ms + task_timeout_ms(work));
+        lesser(extended->sent_ms + left_ms - left_ms / 100, work->received_ms + time_limit_ms(work));
     return true;
 }
 
 static void set_timeout(struct run *run, const struct work *work)
 {
-    run->timeout_ms = lesser(task_timeout_ms(work), work->limit_ms);
+    run->timeout_ms = lesser(time_limit_ms(work), work->limit_ms);
     run->started_ms = work->limit_ms - run->timeout_ms;
 }
 
@@ -111,10 +129,11 @@ static enum renewal_result extend(struct run *run, struct client *client, uint64
     add_action_path(&target, run->context, "extend");
     enum renewal_result renewal =
         client_lease_renew(&run->lease, client, target_text(&target), until_ms, &response);
-    if (read_limit(run->context, &response)) set_timeout(run, run->context);
-    if (json_is_true(json_object_get(response.json, "cancel_requested"))) {
+    if (is_cancelled(&response)) {
         snprintf(run->lease.failure, sizeof run->lease.failure, "the task was cancelled");
         renewal = RENEWAL_LOST;
+    } else if (read_limit(run->context, &response)) {
+        set_timeout(run, run->context);
     }
     response_free(&response);
     buffer_free(&target);
@@ -241,17 +260,24 @@ static bool complete(struct run *run, struct client *client)
     return report == REPORT_REJECTED ? fail(run, client, reason, reason) : report == REPORT_OK;
 }
 
+static bool finish_at_limit(struct run *run, struct client *client)
+{
+    const struct work *work = run->context;
+    char reason[1024], body[64];
+    cli_message(run->args, "task %s: stopped the %s because the task's %s was about to expire", task_id(work),
+                run->args->pipe ? "program" : "command", ends_by_deadline(work) ? "deadline" : "timeout");
+    /* A timeout must count as an attempt, or a task that hangs would be retried forever. */
+    if (!ends_by_deadline(work)) return false;
+    /* The delay keeps the task from starting again before the deadline ends it. */
+    snprintf(body, sizeof body, "{\"delay\":\"%llums\"}", (unsigned long long)time_limit_ms(work));
+    return report_task(run, client, "release", slice_text(body), reason) == REPORT_OK;
+}
+
 static bool finish(struct run *run, struct client *client, const struct run_result *result)
 {
     char reason[1024];
     int status = result->status;
-    if (result->lost && boot_ms() >= run_timeout_stop_ms(run)) {
-        cli_message(run->args, "task %s: stopped the %s because the task's timeout was about to expire",
-                    task_id(run->context), run->args->pipe ? "program" : "command");
-        /* Do not release the task. The timeout must count as an attempt, or a task that hangs would be
-         * retried forever. */
-        return false;
-    }
+    if (result->lost && boot_ms() >= run_timeout_stop_ms(run)) return finish_at_limit(run, client);
     if (result->lost && !result->malformed) {
         snprintf(reason, sizeof reason, "task %s", task_id(run->context));
         run_report_loss(run, result, reason);
@@ -375,19 +401,18 @@ static bool confirm(struct waiting *waiting, const struct response *grant)
     struct work *work = waiting->context;
     work->queue = response_string(grant, "queue");
     work->task = json_array_get(json_object_get(grant->json, "tasks"), 0);
-    snprintf(work->token, sizeof work->token, "%llu",
-             (unsigned long long)json_integer_value(json_object_get(work->task, "token")));
-    if (!task_timeout_ms(work)) return true;
+    snprintf(work->token, sizeof work->token, "%llu", (unsigned long long)task_number(work, "token"));
+    if (!time_limit_ms(work)) return true;
     work->received_ms = boot_ms();
     struct response response = {0};
     struct buffer target = {0};
     add_action_path(&target, work, "extend");
     enum renewal_result renewal = client_lease_renew(&waiting->lease, waiting->client, target_text(&target),
                                                      client_lease_stop_ms(&waiting->lease), &response);
-    bool has_limit = read_limit(work, &response);
+    bool may_start = renewal == RENEWAL_OK && !is_cancelled(&response) && read_limit(work, &response);
     response_free(&response);
     buffer_free(&target);
-    return renewal == RENEWAL_OK && has_limit;
+    return may_start;
 }
 
 /* Claims and runs one task. Returns false if the worker must stop, with the exit code in *code. */
