@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { BIG, MARKUP, acquire, addWaiter } from "./data.js";
-import { act, click, panel, see, submit } from "./steps.js";
+import { SKIP_WAIT, act, click, panel, see, submit } from "./steps.js";
 
 const Reason = "a test";
 
@@ -23,6 +23,25 @@ export async function aBreakFailsIfTheHolderHasChanged(t) {
   await submit(page, { Reason });
   await see(page, "dialog .problem", "stale_token");
   assert.equal((await t.api("GET", "locks/handover")).holders.length, 2);
+}
+
+export async function theNextGrantWaitsForTheFormerHolderByDefault(t) {
+  const page = await t.open();
+  for (const label of ["Break", "Transfer", "Revoke"]) {
+    const name = `waits-${label}`;
+    const { lease, token } = await acquire(t, name, "old");
+    await addWaiter(t, "locks", name, "new");
+    await t.visit(page, label === "Revoke" ? `leases/${lease}` : `locks/${name}`);
+    await click(page, label);
+    await submit(page, { Reason });
+    await see(page, "dialog .result", "The next grant waits");
+    await click(page, "Close");
+    await t.visit(page, `locks/${name}`);
+    await see(page, ".facts", "Waiting for the former holder");
+    await see(page, panel("Holders"), "taken away");
+    await t.api("POST", `locks/${name}/release?token=${token}`).catch(() => {});
+    await see(page, `${panel("Holders")} tr`, "new");
+  }
 }
 
 export async function aKeyEditDoesNotOverwriteAnotherWrite(t) {
@@ -97,7 +116,7 @@ export async function campaignOtherActionsOnLocksLeasesAndElections(t) {
     await t.visit(page, route);
     await act(page, "Ask to yield", { Reason });
     await see(page, ".banner", "asked to yield", Reason);
-    await act(page, "Transfer", { Reason });
+    await act(page, "Transfer", { Reason, ...SKIP_WAIT });
     await see(page, `${panel("History")} tr`, "old", "transferred");
   }
   await page.locator(`${panel("Holders")} a[href^="#/leases/"]`).click();

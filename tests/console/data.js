@@ -30,7 +30,7 @@ async function addLocks(t) {
   await addWaiter(t, "locks", "accounts/17", "billing-2");
   for (const owner of ["report-1", "report-2"]) await acquire(t, "catalog", owner, { mode: "shared" });
   await acquire(t, "nightly-export", "cron-3");
-  await t.api("POST", "locks/nightly-export/break?reason=host+cron-3+is+frozen");
+  await t.api("POST", "locks/nightly-export/break?reason=host+cron-3+is+frozen&assume_dead=true");
   await t.api("POST", "elections/scheduler/campaign", { candidate: "sched-a", value: "10.0.3.7:9000", ttl: "1h" });
   await addWaiter(t, "elections", "scheduler", "sched-b");
 }

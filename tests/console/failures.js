@@ -63,7 +63,7 @@ export async function aPathPrefixNeedsNoSetting(t) {
     await acquire(t, "behind/proxy", "me");
     const page = await t.newTab("locks/behind%2Fproxy", { base: `http://127.0.0.1:${proxy.address().port}/tools/coordd` });
     await act(page, "Break", { Reason: "a test" });
-    await see(page, panel("Holders"), "The lock is free");
+    await see(page, panel("Holders"), "taken away");
   } finally {
     proxy.close();
   }

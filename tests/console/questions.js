@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { BIG, acquire, addDeadTask, addWaiter } from "./data.js";
-import { click, panel, see, submit } from "./steps.js";
+import { SKIP_WAIT, click, panel, see, submit } from "./steps.js";
 
 export async function theOverviewAnswersWithoutAClick(t) {
   const page = await t.open();
@@ -46,7 +46,7 @@ export async function aLockIsExplainedInTwoClicksAndFreedInFour(t) {
   await see(page, `${panel("Waiters")} tr`, "next-host");
   await see(page, ".sentences", /^next-host waits for stuck, held by frozen-host.$/);
   await click(page, "Break");
-  await submit(page, { Reason: "主机 is frozen" });
+  await submit(page, { Reason: "主机 is frozen", ...SKIP_WAIT });
   await see(page, `${panel("Holders")} tr`, "next-host");
   await click(page, "Events");
   await see(page, "tr", "lock.break", "/locks/stuck", "admin", "主机 is frozen");

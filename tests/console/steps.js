@@ -9,9 +9,15 @@ export const see = (page, selector, ...texts) =>
 
 export const panel = (title) => `section[aria-label="${title}"]`;
 
+/** The field with which a dialog declares the holder dead. */
+export const SKIP_WAIT = { "Next grant": "Immediately" };
+
 /** Fills in the open dialog and submits it. */
 export async function submit(page, fields = {}) {
-  for (const [label, value] of Object.entries(fields)) await page.locator("dialog").getByLabel(label, { exact: true }).fill(value);
+  for (const [label, value] of Object.entries(fields)) {
+    const control = page.locator("dialog").getByLabel(label, { exact: true });
+    await (label in SKIP_WAIT ? control.selectOption(value) : control.fill(value));
+  }
   await page.locator("dialog :is(.primary, .danger)").click();
 }
 

@@ -3,6 +3,7 @@
 import { at } from "../api.js";
 import { badge, brief, copyable, count, duration, name, time } from "../format.js";
 import { empty, facts, filter, heading, loaded, objectHeading, panel } from "../layout.js";
+import { waitFact } from "../next_grant.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
 import { ID_WIDTH, LEASE_WIDTH, paged, table } from "../table.js";
@@ -38,6 +39,7 @@ const details = (election) => [
   facts({
     Leader: leaderOf(election),
     "Latest token": copyable(election.token),
+    ...waitFact(election),
     ...(election.leader && {
       Value: brief(election.leader.value),
       Elected: time(election.leader.since),

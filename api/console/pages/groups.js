@@ -99,9 +99,9 @@ const shardsPanel = (group) =>
       shards.length > SHARD_CELLS && note(`The grid shows the first ${SHARD_CELLS} of ${plural(shards.length, "shard")}.`),
       table(unsettled.slice(0, PAGE_SIZE), (shard) => shard.number, [
         ["Shard", 80, (shard) => shard.number, "number"],
-        ["State", 110, (shard) => (shard.state === "free" ? badge("free", "bad") : badge("moving", "warn"))],
+        ["State", 110, (shard) => (shard.state === "free" && !shard.next_grant_in_ms ? badge("free", "bad") : badge("moving", "warn"))],
         ["Since", 130, (shard) => time(shard.since)],
-        ["Waiting for release by", 0, (shard) => name(shard.owner)],
+        ["Waiting for release by", 0, (shard) => (shard.next_grant_in_ms ? ["its former owner, for up to ", duration(shard.next_grant_in_ms)] : name(shard.owner))],
         ["Next owner", 0, (shard) => name(shard.next)],
       ], "Every shard has an owner, and none is moving."),
       unsettled.length > PAGE_SIZE && note(`${plural(unsettled.length - PAGE_SIZE, "more shard")} are free or moving.`),

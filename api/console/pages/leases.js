@@ -5,6 +5,7 @@ import { destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, duration, name, objectLink, plural, text, time } from "../format.js";
 import { each, empty, facts, filter, heading, loaded, objectHeading, panel } from "../layout.js";
+import { assumeDead, nextGrantFields, waitNotice } from "../next_grant.js";
 import { isMe, lacks, may } from "../rights.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
@@ -58,8 +59,9 @@ const revoke = (lease) =>
       `This ends the lease and everything that is attached to it when you confirm. It has ${plural(lease.holds.length, "attachment")} now.`,
       h("ul", {}, each(lease.holds, (hold) => h("li", {}, name(hold.path), Boolean(hold.waiting) && " (waiting)"))),
     ],
-    call: () => ({ method: "DELETE", path: at`leases/${lease.lease}` }),
-    result: () => "The lease has been revoked.",
+    fields: nextGrantFields(),
+    call: (values) => ({ method: "DELETE", path: at`leases/${lease.lease}`, query: assumeDead(values) }),
+    result: (response) => ["The lease has been revoked. ", waitNotice(response)],
   }));
 
 /** @type {(lease: Json) => Content} */

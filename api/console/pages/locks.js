@@ -5,6 +5,7 @@ import { action, destructiveAction } from "../dialog.js";
 import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
 import { waitForGraph } from "../graph.js";
 import { banner, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
+import { assumeDead, nextGrantFields, waitFact, waitNotice } from "../next_grant.js";
 import { belongsToAnother, lacks } from "../rights.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
@@ -14,6 +15,9 @@ import { leaseLink, ownerLink } from "./leases.js";
 
 /** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
+
+/** @type {(lock: Json) => Content} */
+const modeOf = ({ mode, next_grant_in_ms }) => (mode ? badge(mode, "accent") : next_grant_in_ms ? badge("revoking") : badge("free", ""));
 
 /** @type {(focus?: string) => Content} */
 function graphPanel(focus) {
@@ -32,7 +36,7 @@ function list() {
   const rows = paged("locks", query, ({ locks }) =>
     table(locks, (lock) => lock.name, [
       ["Lock", 0, (lock) => name(lock.name, href(at`locks/${lock.name}`))],
-      ["Mode", 110, (lock) => badge(lock.mode ?? "free", lock.mode ? "accent" : "")],
+      ["Mode", 110, modeOf],
       ["Holder", 0, (lock) => (lock.holder ? [ownerLink(lock.holder.owner), lock.holders > 1 && ` and ${lock.holders - 1} more`] : NONE)],
       ["Acquired", 130, (lock) => time(lock.holder?.since)],
       ["Expires in", 100, (lock) => duration(lock.holder?.expires_in_ms ?? null), "number"],
@@ -68,13 +72,16 @@ export function holderActions(kind, object, holders, waiters) {
     holders.length === 1 && waiters.length > 0 && destructiveAction("Transfer", lacks("use", path) || belongsToAnother(holders[0].by), () => ({
       title: `Transfer the ${kind} ${object.name}`,
       text: `This takes the ${kind} from ${who} and grants it to a waiter with a new fencing token.`,
-      fields: [{ name: "to", label: "Recipient", choices: [...new Set(waiters)] }],
-      call: ({ to }) => ({ path: `${url}/transfer`, query: { token: holders[0].token, to } }),
+      fields: [{ name: "to", label: "Recipient", choices: [...new Set(waiters)] }, ...nextGrantFields()],
+      call: (values) => ({ path: `${url}/transfer`, query: { token: holders[0].token, to: values.to, ...assumeDead(values) } }),
+      result: waitNotice,
     })),
     destructiveAction("Break", lacks("manage", path), () => ({
       title: `Break the ${kind} ${object.name}`,
-      text: `This takes the ${kind} from ${who}. It does not stop the holder's process. If the holder has changed, nothing happens.`,
-      call: ({ reason }) => ({ path: `${url}/break`, query: { reason, if_token }, reason: undefined, fence }),
+      text: `This takes the ${kind} from ${who}. If the holder has changed, nothing happens.`,
+      fields: nextGrantFields(),
+      call: (values) => ({ path: `${url}/break`, query: { reason: values.reason, if_token, ...assumeDead(values) }, reason: undefined, fence }),
+      result: waitNotice,
     })),
   ];
 }
@@ -99,11 +106,12 @@ export const historyPanel = (history, title, field) =>
 const details = (lock) => [
   yieldNotice(lock.yield),
   facts({
-    Mode: badge(lock.mode ?? "free", lock.mode ? "accent" : ""),
+    Mode: modeOf(lock),
     "Latest token": copyable(lock.token),
     Waiters: number(lock.waiter_count),
     ...(lock.mode === "semaphore" && { "Permits in use": `${lock.used} of ${lock.limit}` }),
     ...(lock.delayed_ms > 0 && { "Lock delay ends in": duration(lock.delayed_ms) }),
+    ...waitFact(lock),
   }),
   panel("Holders", table(lock.holders, (holder) => holder.token, [
     ["Owner", 0, (holder) => ownerLink(holder.owner)],
@@ -113,7 +121,7 @@ const details = (lock) => [
     ["Acquired", 130, (holder) => time(holder.since)],
     ["Expires in", 100, (holder) => duration(holder.expires_in_ms), "number"],
     ["Metadata", 0, (holder) => brief(holder.meta)],
-  ], "The lock is free.")),
+  ], lock.next_grant_in_ms ? "The lock was taken away from its holder." : "The lock is free.")),
   panel("Waiters", table(lock.waiters, (waiter) => waiter.position, [
     ["Owner", 0, (waiter) => ownerLink(waiter.owner)],
     ["Mode", 120, (waiter) => waiter.mode],

@@ -5,6 +5,7 @@ import { action, destructiveAction, ifUnchanged } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, code, duration, json, name, time } from "../format.js";
 import { columns, each, facts, loaded, objectHeading, panel } from "../layout.js";
+import { waitFact } from "../next_grant.js";
 import { lacks } from "../rights.js";
 import { href } from "../route.js";
 import { read } from "../store.js";
@@ -109,6 +110,7 @@ const details = (task) => [
     ...(task.not_before && { "Not before": time(task.not_before) }),
     ...(task.deadline && { Deadline: time(task.deadline) }),
     ...(task.lease && { Worker: name(task.worker), Lease: leaseLink(task.lease), "Claim expires in": duration(task.expires_in_ms) }),
+    ...waitFact(task),
     ...(task.key && { "Deduplication key": name(task.key) }),
     ...(task.group && { "Task group": name(task.group) }),
     ...originFact(task),
