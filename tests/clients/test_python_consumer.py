@@ -60,6 +60,24 @@ def test_losses_and_rejections_are_reported(client):
         assert isinstance(inbox.get(timeout=60), coordd.Refused)
 
 
+def test_a_lost_task_holds_up_its_group_until_it_has_an_outcome(client):
+    inbox = queue.Queue()
+    for closes in False, True:
+        client.enqueue_many(name := f"closes-{closes}", [{"group": "g"}] * 2)
+        with client.consume(name, inbox.put, on_error=inbox.put, ttl=600) as consumer:
+            task = inbox.get(timeout=60)
+            client.call("queue.cancel", {"queue": name, "id": task.id, "grace": 0})
+            with pytest.raises(coordd.Lost):
+                task.progress("late")
+            assert isinstance(inbox.get(timeout=60), coordd.Lost)
+            until(lambda: counts(client, name, "waiting_claims") == [1], "the consumer claims again")
+            assert inbox.empty()
+            if not closes:
+                consumer.complete(task)
+                consumer.complete(inbox.get(timeout=60))
+        assert not client.call("queue.claim", {"queue": name})["tasks"] and counts(client, name, "done") == [int(not closes)]
+
+
 def test_an_exception_of_the_callback_fails_the_attempt(client):
     client.enqueue("a", max_attempts=1)
     with client.consume("a", lambda _: 1 / 0, on_error=print):

@@ -26,9 +26,6 @@ const (
 func (w *worker) accept(d delivery) {
 	for i, g := range d.grants {
 		claim := d.tasks[i]
-		if timeout := milliseconds(claim.TimeoutMs); timeout > 0 {
-			g.limit, g.limitReason = d.claimed+timeout/100*99-min(timeout, g.ttl)/10, reasonTimedOut // Clocks may differ by 1%.
-		}
 		w.client.keep(g)
 		w.start(&RawTask{
 			Grant: g, Queue: d.queue, ID: claim.ID, Payload: claim.Payload, Headers: claim.Headers, Attempt: claim.Attempt, Claim: claim,
@@ -88,9 +85,7 @@ func (w *worker) conclude(g *Grant, result any, failure error) {
 	case lost.Reason != reasonAttemptEnded:
 		// A handler that returns after the stop signal may have skipped part of its work, so its result does not count.
 		c.log().Warn("coordd: the outcome of a task is discarded", "error", lost)
-		if lost.code == "" {
-			release = func(ctx context.Context) { _ = g.sendRelease(ctx) }
-		}
+		release = func(ctx context.Context) { _ = g.sendRelease(ctx) } // The next task of its group may be waiting for this.
 	case errors.As(failure, &end) && end.release:
 		release = func(ctx context.Context) {
 			r := newRequest("queue.release", g.identityWith(withoutZeros(api.Args{"delay": *end.delay})))
@@ -106,7 +101,7 @@ func (w *worker) conclude(g *Grant, result any, failure error) {
 	}
 	w.post(func() {
 		if _, running := w.running[g]; !running {
-			return // The worker has given up on this handler and released its task.
+			return // The worker has given up on this handler.
 		}
 		delete(w.running, g)
 		if r != nil {

@@ -20,14 +20,14 @@ type callOptions struct {
 	err        error
 }
 
-// WithFence makes the cluster execute a write only while the lock or leadership term is held.
+// WithFence makes the cluster execute a write only while the grant is held.
 // Otherwise the write fails with ErrLost.
 func WithFence(g *Grant) Option {
 	return func(o *callOptions) {
 		if g == nil {
 			o.err = invalid("WithFence needs a grant")
 		} else if fence := g.Fence(); fence == "" {
-			o.err = invalid("only locks and leadership terms have a fence; use the token of %q instead", g.Name)
+			o.err = invalid("a session has no fence; use one of its locks")
 		} else {
 			o.grant, o.fence, o.pins = g, &fence, append(o.pins, g.pin)
 		}

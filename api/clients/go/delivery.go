@@ -1,10 +1,12 @@
 package coordd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"coordd/api"
@@ -13,11 +15,10 @@ import (
 
 // A delivery is what one request has claimed.
 type delivery struct {
-	queue   string
-	lease   string
-	tasks   []api.ClaimedTask
-	grants  []*Grant      // It is empty unless the claim is valid.
-	claimed time.Duration // When the timeouts of the tasks began at the earliest.
+	queue  string
+	lease  string
+	tasks  []api.ClaimedTask
+	grants []*Grant // It is empty unless the claim is valid.
 }
 
 func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
@@ -49,12 +50,15 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 		}
 		t := terms{Token: task.Token, Lease: task.Lease, ExpiresInMs: *either(task.ExpiresInMs, new(int64))}
 		g := c.newGrant(w.claiming, taskKind, queue+"/"+task.ID, api.Args{"queue": queue, "id": task.ID}, t, response.sentAt)
+		endsInMs := *either(task.EndsInMs, new(int64)) // A cluster of 0.10.0 reports only the timeout.
+		g.timeLimit = milliseconds(either(endsInMs, task.TimeoutMs))
+		g.byDeadline = task.Deadline != "" && g.timeLimit != milliseconds(task.TimeoutMs)
 		g.data, g.pin, grants = data, r.pin, append(grants, g)
 	}
 	if err != nil || len(grants) == 0 {
 		return d, err
 	}
-	if known, err := d.findClaimTime(ctx, grants, start); !known {
+	if known, err := limitClaims(ctx, grants, start); !known {
 		return d, err
 	}
 	first := grants[0] // All tasks of a claim share one lease.
@@ -68,31 +72,34 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	return d, nil
 }
 
-// findClaimTime sets d.claimed, or returns false if the claim must be undone.
+// limitClaims counts the time limits of the tasks from when they began at the earliest. It returns false if the claim must be undone.
 // The request was first sent at start. It may have waited since, and its response may have been delayed.
-func (d *delivery) findClaimTime(ctx context.Context, grants []*Grant, start time.Duration) (bool, error) {
-	received, timeout, shortest := now(), never, grants[0]
-	for i, task := range d.tasks {
-		if each := milliseconds(task.TimeoutMs); each > 0 && each < timeout {
-			timeout, shortest = each, grants[i]
+func limitClaims(ctx context.Context, grants []*Grant, start time.Duration) (bool, error) {
+	received, claimed := now(), start
+	shortest := slices.MinFunc(grants, func(a, b *Grant) int {
+		return cmp.Compare(either(a.timeLimit, never), either(b.timeLimit, never))
+	})
+	if received-start > either(shortest.timeLimit, never)/20 {
+		t, sent, err := shortest.renewBeforeUse(ctx)
+		if errors.Is(err, ErrRefused) || t.CancelRequested { // After a cancellation, the time left may be that of the grace period.
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+		grants[0].countFrom(sent, terms{ExpiresInMs: t.ExpiresInMs})
+		left := milliseconds(either(t.EndsInMs, t.TimeoutLeftMs))
+		if left == 0 {
+			return false, errors.New("coordd: the cluster is too old for this library, because it does not report timeout_left_ms; " +
+				"upgrade it to 0.10.0 or later")
+		}
+		claimed = max(start, min(sent+left-shortest.timeLimit, received))
+	}
+	for _, g := range grants {
+		if g.timeLimit > 0 {
+			g.limitClaim(claimed, g.timeLimit, false)
 		}
 	}
-	if d.claimed = start; received-start <= timeout/20 {
-		return true, nil
-	}
-	t, sent, err := shortest.renewBeforeUse(ctx)
-	if errors.Is(err, ErrRefused) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	grants[0].countFrom(sent, t)
-	if t.TimeoutLeftMs == 0 {
-		return false, errors.New("coordd: the cluster is too old for this library, because it does not report timeout_left_ms; " +
-			"upgrade it to 0.10.0 or later")
-	}
-	d.claimed = max(start, min(sent+milliseconds(t.TimeoutLeftMs)-timeout, received))
 	return true, nil
 }
 

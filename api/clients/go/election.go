@@ -16,9 +16,10 @@ type LeadOptions struct {
 	Wait       time.Duration // As in LockOptions. Lead and Campaign fail with ErrHeld when it ends.
 	Priority   int           // Candidates with a higher priority, from 0 to 255, go first.
 	AskToYield bool          // Ask a leader that has a lower priority to resign, and wait until its term has ended.
-	Preempt    bool          // Displace a leader that has a lower priority while it is still working. Prefer AskToYield.
+	Preempt    bool          // End the term of a leader that has a lower priority, and wait until that leader has stopped.
 	MaxHold    time.Duration // The term ends after this time, however often it is renewed.
 	Takeover   bool          // Take over the term of the same Candidate, which must be unique among running processes.
+	AssumeDead bool          // With Preempt, do not wait for the former leader, which must have stopped or fence its writes.
 }
 
 // Campaign waits for one leadership term, and renews it until Release is called. The context limits only the wait.
@@ -33,6 +34,7 @@ func (c *Client) Campaign(ctx context.Context, name string, options LeadOptions)
 		"name": name, "value": optionalDocument(options.Value), "candidate": either(options.Candidate, processName()),
 		"ttl": either(options.TTL, defaultTTL), "priority": options.Priority, "preempt": options.Preempt,
 		"ask_to_yield": options.AskToYield, "max_hold": options.MaxHold, "on_conflict": onConflict(options.Takeover, "takeover"),
+		"assume_dead": options.AssumeDead,
 	})
 	return c.acquire(ctx, acquisition{kind: electionKind, name: name, arguments: arguments, wait: waitOf(options.Wait)})
 }

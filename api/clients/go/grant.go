@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,19 +17,22 @@ import (
 const (
 	reasonClosed   = "the client was closed"
 	reasonReleased = "it was released"
+	reasonTimedOut = "the task's timeout is about to end"
+	reasonDeadline = "the task's deadline is about to pass"
+	reasonGrace    = "the task was cancelled, and its grace period is about to end"
 )
 
-// A kind names the operations that acquire, renew and release one kind of grant.
-type kind struct{ acquire, renew, release string }
+// A kind names the operations that acquire, renew and release one kind of grant, and the prefix of its fence.
+type kind struct{ acquire, renew, release, fence string }
 
 var (
-	lockKind     = &kind{"lock.acquire", "lock.renew", "lock.release"}
-	lockSetKind  = &kind{"lock.acquire_many", "lock.renew", "lock.release_many"}
-	electionKind = &kind{"election.campaign", "election.renew", "election.resign"}
-	taskKind     = &kind{"queue.claim", "queue.extend", "queue.release"}
-	memberKind   = &kind{"group.join", "group.heartbeat", "group.leave"}
-	sessionKind  = &kind{"lease.create", "lease.renew", "lease.revoke"}
-	onceKind     = &kind{"once.begin", "lease.renew", "once.fail"}
+	lockKind     = &kind{"lock.acquire", "lock.renew", "lock.release", ""}
+	lockSetKind  = &kind{"lock.acquire_many", "lock.renew", "lock.release_many", ""}
+	electionKind = &kind{"election.campaign", "election.renew", "election.resign", "election/"}
+	taskKind     = &kind{"queue.claim", "queue.extend", "queue.release", "task/"}
+	memberKind   = &kind{"group.join", "group.heartbeat", "group.leave", "member/"}
+	sessionKind  = &kind{"lease.create", "lease.renew", "lease.revoke", ""}
+	onceKind     = &kind{"once.begin", "lease.renew", "once.fail", "once/"}
 )
 
 // terms has the fields that the library needs from a response that grants or renews.
@@ -40,6 +44,7 @@ type terms struct {
 	HeartbeatInMs   int64  `json:"heartbeat_in_ms"`
 	MaxHoldLeftMs   *int64 `json:"max_hold_left_ms"`
 	TimeoutLeftMs   int64  `json:"timeout_left_ms"`
+	EndsInMs        int64  `json:"ends_in_ms"`
 	Yield           any    // A request to yield, or a list of them in a batch of renewals.
 	CancelRequested bool   `json:"cancel_requested"`
 	Draining        bool
@@ -63,6 +68,9 @@ type Grant struct {
 	ctx       context.Context
 	yield     chan struct{}
 	session   *Session // The session whose lease a lock uses, or nil.
+
+	timeLimit  time.Duration // How long the claim of a task can last at most, or 0.
+	byDeadline bool          // That limit is the task's deadline, and not its timeout.
 
 	unrepeatable bool // The work of Once has started with AtMostOnce, so the release must not reopen it.
 	releaseOnce  sync.Once
@@ -129,20 +137,21 @@ func (g *Grant) Check() error {
 func (g *Grant) Names() []string { return slices.Clone(g.names) }
 
 // Fence returns the value for a Coord-Fence header, which for a set of locks is that of the first lock.
-// Only locks and leadership terms have one.
+// It is empty for a session.
 func (g *Grant) Fence() string { return g.FenceFor(g.names[0]) }
 
 // FenceFor returns the fence of one lock of a set. It is empty if the grant does not include that lock.
 func (g *Grant) FenceFor(name string) string {
-	if g.kind != lockKind && g.kind != lockSetKind && g.kind != electionKind || !slices.Contains(g.names, name) {
+	if g.kind == sessionKind || !slices.Contains(g.names, name) {
 		return ""
 	}
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
-	if g.kind == electionKind {
-		return fmt.Sprintf("election/%s:%d", escape(name), g.token)
+	path := escape(name)
+	if id, found := g.arguments["id"].(string); found { // The name of a task or member ends with its ID.
+		path = escape(strings.TrimSuffix(name, "/"+id)) + "/" + escape(id)
 	}
-	return fmt.Sprintf("%s:%d", escape(name), g.token)
+	return fmt.Sprintf("%s%s:%d", g.kind.fence, path, g.token)
 }
 
 // Lease returns the ID of the lease. Keys that are attached to it are deleted when the lease ends.
@@ -222,6 +231,8 @@ func (g *Grant) releaseLocked() (operation string, arguments api.Args) {
 		arguments = api.Args{"lease": g.lease, "token": g.token}
 	case g.crashed:
 		arguments["failed"] = true
+	case g.lost != nil && g.lost.Reason == reasonDeadline: // The delay keeps the task from starting again before the deadline ends it.
+		arguments["delay"] = g.timeLimit
 	}
 	return g.kind.release, arguments
 }
@@ -258,6 +269,22 @@ func (g *Grant) countFrom(sent time.Duration, t terms) {
 	if t.MaxHoldLeftMs != nil {
 		g.limit = sent + milliseconds(*t.MaxHoldLeftMs)/100*99 - g.ttl/4 // Clocks may differ by 1%.
 		g.limitReason = "its MaxHold is about to end"
+	}
+	if t.EndsInMs > 0 {
+		g.limitClaim(sent, milliseconds(t.EndsInMs), t.CancelRequested)
+	}
+}
+
+// limitClaim makes the stop signal fire shortly before the node ends the claim, which is no sooner than left after start.
+func (g *Grant) limitClaim(start, left time.Duration, cancelled bool) {
+	end := start + left/100*99 // Clocks may differ by 1%.
+	if !cancelled {
+		g.limit, g.limitReason = end-min(g.timeLimit, g.ttl)/10, reasonTimedOut
+		if g.byDeadline {
+			g.limitReason = reasonDeadline
+		}
+	} else if limit := end - min(left, g.ttl)/10; limit < g.limit {
+		g.limit, g.limitReason = limit, reasonGrace
 	}
 }
 

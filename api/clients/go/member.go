@@ -33,6 +33,9 @@ type MemberOptions struct {
 	// MaxStall is how long heartbeats continue, with the health "fail", while Load or Health blocks (default: 3 TTLs).
 	// NoWait sends no such heartbeat, and math.MaxInt64 sets no limit.
 	MaxStall time.Duration
+
+	// Takeover declares that a member with the same ID has stopped, so its shards and leadership pass on without a wait.
+	Takeover bool
 }
 
 // A Member is a place in a group. It outlasts a single membership, because the library joins again after one has expired.
@@ -87,11 +90,14 @@ func (m *Member) adopt(g *Grant) {
 // The member counts as failed if serve panics, or returns an error other than a cancellation before its context has ended.
 func (c *Client) Member(ctx context.Context, group, id string, options MemberOptions,
 	serve func(context.Context, *Member) error) (err error) {
+	if options.Takeover && options.RejectIfAlive {
+		return invalid("Takeover cannot be combined with RejectIfAlive")
+	}
 	name := group + "/" + id
 	first, err := c.joinFirst(ctx, options, acquisition{kind: memberKind, name: name, arguments: withoutZeros(api.Args{
 		"group": group, "id": id, "address": options.Address, "zone": options.Zone, "version": options.Version,
 		"tags": options.Tags, "meta": optionalDocument(options.Meta), "weight": options.Weight, "ttl": options.TTL,
-		"on_conflict": onConflict(options.RejectIfAlive, "reject"),
+		"on_conflict": either(onConflict(options.Takeover, "takeover"), onConflict(options.RejectIfAlive, "reject")),
 	})})
 	if err != nil {
 		return err

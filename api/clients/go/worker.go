@@ -18,7 +18,7 @@ const (
 	pollWait               = 30 * time.Second
 	signalGrace            = time.Second     // How long handlers have to react to the stop signal before their tasks are released.
 	reportGrace            = 3 * time.Second // How long after the grace period a stopping worker still reports and releases tasks.
-	reasonTimedOut         = "the task's timeout is about to end"
+	reasonStopping         = "the worker is stopping"
 	reasonAttemptEnded     = "the attempt has ended"
 )
 
@@ -124,12 +124,17 @@ func (w *worker) run(ctx context.Context) {
 	w.client.mu.Unlock()
 	w.awaitHandlers(w.client.open, w.grace)
 	for g := range w.running {
-		g.lose("the worker is stopping", "")
+		g.lose(reasonStopping, "")
 	}
 	w.awaitHandlers(context.Background(), signalGrace)
 	for g := range w.running {
 		g := g
 		delete(w.running, g)
+		switch g.lose(reasonStopping, "").Reason {
+		case reasonStopping, reasonClosed, reasonAttemptEnded:
+		default: // After any other loss, a release would report that the work has stopped.
+			continue
+		}
 		w.client.log().Warn("coordd: a handler ignores its context; releasing its task", "task", g.Name)
 		w.release(func(ctx context.Context) { _ = g.sendRelease(ctx) })
 	}

@@ -56,6 +56,7 @@ class Scope:
         return self.linger if options.pop("linger", False) else default
 
     async def handle(self, task):
+        self.grant = task
         emit(self.id, "task", task=task.id, attempt=task.attempt, token=task.token)
         if "progress" in task.payload:
             await task.progress(task.payload["progress"])
@@ -97,7 +98,7 @@ async def perform(scope, do, client=None, target=None, **options):
             work = scope.fail if options.pop("fail", False) else scope.work(options, scope.granted)
             return await c.once(options.pop("name"), work, **options)
         case "member":
-            work = scope.fail if options.pop("fail", False) else scope.granted
+            work = scope.fail if options.pop("fail", False) else scope.work(options, scope.granted)
             async with c.member(options.pop("group"), options.pop("member"), **common.member_options(options)) as me:
                 await work(me)
         case "discover":
@@ -111,8 +112,9 @@ async def perform(scope, do, client=None, target=None, **options):
         case "work":
             await c.work(handler=scope.work(options, scope.handle), stop=scope.stop, **options)
         case "session":
+            work = scope.work(options, scope.granted)
             async with c.session(**options) as session:
-                await scope.granted(session)
+                await work(session)
         case "serve":
             with common.serving(scope.id, settings[client], options.pop("tasks"), asynchronous=True) as app:
                 await app.awork(stop=scope.stop, **options)

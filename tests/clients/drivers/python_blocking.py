@@ -50,6 +50,7 @@ class Scope:
         return self.linger if options.pop("linger", False) else default
 
     def handle(self, task):
+        self.grant = task
         emit(self.id, "task", task=task.id, attempt=task.attempt, token=task.token)
         if "progress" in task.payload:
             task.progress(task.payload["progress"])
@@ -89,7 +90,7 @@ def perform(scope, do, client=None, target=None, **options):
             work = scope.fail if options.pop("fail", False) else scope.work(options, scope.granted)
             return c.once(options.pop("name"), work, stop=scope.stop, **options)
         case "member":
-            work = scope.fail if options.pop("fail", False) else scope.granted
+            work = scope.fail if options.pop("fail", False) else scope.work(options, scope.granted)
             with c.member(options.pop("group"), options.pop("member"), **common.member_options(options)) as me:
                 work(me)
         case "discover":
@@ -103,8 +104,9 @@ def perform(scope, do, client=None, target=None, **options):
         case "work":
             c.work(handler=scope.work(options, scope.handle), stop=scope.stop, **options)
         case "session":
+            work = scope.work(options, scope.granted)
             with c.session(**options) as session:
-                scope.granted(session)
+                work(session)
         case "serve":
             with common.serving(scope.id, settings[client], options.pop("tasks"), asynchronous=False) as app:
                 app.work(stop=scope.stop, **options)

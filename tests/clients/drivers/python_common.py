@@ -120,7 +120,8 @@ def entry_result(entry):
 
 def resolve_grants(options, scopes):
     for name in options.keys() & {"fence", "session"}:
-        options[name] = scopes[options[name]].grant
+        grant = scopes[options[name]].grant
+        options[name] = getattr(grant, "current", grant)
 
 
 @dataclass

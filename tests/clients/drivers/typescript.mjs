@@ -70,6 +70,7 @@ class Scope {
 
   handle = async (task) => {
     const { payload } = task;
+    this.grant = task;
     emit(this.id, "task", { task: task.id });
     if (payload.progress) await task.progress(payload.progress);
     if (payload.depth) return JSON.parse("[".repeat(payload.depth) + "]".repeat(payload.depth));
@@ -118,16 +119,18 @@ const COMMANDS = {
   lock_many: lockMany,
   lead: (scope, c, { name, deferred, linger, ...options }) =>
     c.lead(name, { ...options, signal: scope.cancel.signal }, scope.work({ deferred, linger }, scope.granted)),
-  session: (scope, c, options) => c.withSession({ ...options, signal: scope.cancel.signal }, scope.granted),
-  once: (scope, c, { name, fail, ...options }) => c.once(name, { ...options, signal: scope.cancel.signal }, async (run) => {
-    await scope.granted(run);
-    if (fail) throw new Error("failed on purpose");
-  }),
-  member: (scope, c, { group, member, load, health, stallFile, fail, ...options }) => {
+  session: (scope, c, { linger, ...options }) =>
+    c.withSession({ ...options, signal: scope.cancel.signal }, scope.work({ linger }, scope.granted)),
+  once: (scope, c, { name, fail, linger, ...options }) =>
+    c.once(name, { ...options, signal: scope.cancel.signal }, async (run) => {
+      await scope.work({ linger }, scope.granted)(run);
+      if (fail) throw new Error("failed on purpose");
+    }),
+  member: (scope, c, { group, member, load, health, stallFile, fail, linger, ...options }) => {
     const samples = { load: load && (() => load), health: health && (() => health) };
     if (stallFile) samples.health = () => (blockWhile(() => existsSync(stallFile)), health ?? "pass");
     return c.withMember(group, member, { ...options, ...samples, signal: scope.cancel.signal }, async (me) => {
-      await scope.granted(me);
+      await scope.work({ linger }, scope.granted)(me);
       if (fail) throw new Error("failed on purpose");
     });
   },
@@ -205,8 +208,8 @@ async function run({ id, do: command, client, target, ...fields }) {
   scopes.set(id, scope);
   const options = {};
   for (const [name, value] of Object.entries(fields)) {
-    const isGrant = name === "fence" || name === "session";
-    const converted = DURATIONS.includes(name) ? value * 1000 : isGrant ? scopes.get(value).grant : value;
+    const grant = name === "fence" || name === "session" ? scopes.get(value).grant : undefined;
+    const converted = DURATIONS.includes(name) ? value * 1000 : (grant?.current ?? grant ?? value);
     options[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())] = converted;
   }
   try {

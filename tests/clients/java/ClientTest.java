@@ -293,6 +293,25 @@ class ClientTest {
     }
 
     @Test
+    void aCancelledFutureIsNotReportedAsStopped() throws Exception {
+        CompletableFuture<Term> elected = new CompletableFuture<>();
+        CompletableFuture<Void> work = new CompletableFuture<>();
+        Client other = Client.builder().endpoints(node.url()).build();
+        Running candidate = other.leadAsync("unfinished", LeadOptions.defaults().ttl(LONG), term -> {
+            elected.complete(term);
+            return work;
+        });
+        Term term = elected.get();
+        candidate.closeAsync();
+        client.call(Operation.of("election.break", Map.of("name", "unfinished", "assume_dead", false)));
+        assertThrows(LostException.class, () -> term.proclaim("late"));
+        candidate.await();
+        other.close(); // This waits for the release, if there is one.
+        assertTrue(work.isCancelled());
+        assertThrows(HeldException.class, () -> client.campaign("unfinished", LeadOptions.defaults().noWait()));
+    }
+
+    @Test
     void aStopAsksTheFutureOfALeaderToYieldAndOnlyALossCancelsIt() throws Exception {
         CompletableFuture<Term> elected = new CompletableFuture<>();
         CompletableFuture<Void> work = new CompletableFuture<>();

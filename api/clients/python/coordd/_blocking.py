@@ -313,19 +313,21 @@ class Client(BlockingCalls):
                  wait: Duration | None = None, priority: int | None = None, ask_to_yield: bool | None = None,
                  preempt: bool | None = None, max_hold: Duration | None = None, on_conflict: OnConflict | None = None,
                  on_lost: OnLost | None = None, stop: threading.Event | None = None,
-                 max_stall: Duration | None = None) -> _Holding[Term]:
+                 max_stall: Duration | None = None, assume_dead: bool | None = None) -> _Holding[Term]:
         """Leads for one term, which is the `with` block.
 
-        `ask_to_yield` asks a leader of lower priority to resign. `preempt` displaces that leader while it is still working.
+        `ask_to_yield` asks a leader of lower priority to resign, and `preempt` ends that leader's term. Both wait until the
+        leader has stopped, unless `preempt` is combined with `assume_dead`.
         """
         return _Holding(self, Term, lambda: flows.campaign(
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-            ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), on_lost, stop, max_stall)
+            assume_dead=assume_dead, ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict),
+            on_lost, stop, max_stall)
 
     def lead(self, name: Name, run: Callable[[Term], object], *, value: Any = None, candidate: str | None = None,
              ttl: Duration = 15, priority: int | None = None, ask_to_yield: bool | None = None, preempt: bool | None = None,
              max_hold: Duration | None = None, on_conflict: OnConflict | None = None, on_lost: OnLost | None = None,
-             stop: threading.Event | None = None, max_stall: Duration | None = None) -> None:
+             stop: threading.Event | None = None, max_stall: Duration | None = None, assume_dead: bool | None = None) -> None:
         """Calls `run` in each term. Returns when `stop` is set, or when `run` returns without having been asked to."""
         async def end_at_stop(term: Term) -> None:
             await background.until_set(stop)
@@ -338,7 +340,7 @@ class Client(BlockingCalls):
             try:
                 with self.campaign(name, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
                                    ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict, on_lost=on_lost,
-                                   stop=stop, max_stall=max_stall) as term:
+                                   stop=stop, max_stall=max_stall, assume_dead=assume_dead) as term:
                     on_conflict = None
                     watcher = background.Remote(engine.loop, end_at_stop(term))
                     term._tenure.listen(watcher.cancel)

@@ -1,6 +1,7 @@
 """Claims without a handler, for frameworks that receive a task now and acknowledge it later."""
 
 import asyncio
+import weakref
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -9,7 +10,7 @@ from . import _threads as threads
 from ._engine import Engine
 from ._grants import BaseTask, Tenure
 from ._time import Duration
-from ._worker import Worker
+from ._worker import StillRunning, Worker
 from .errors import Release
 
 CLOSE_GRACE = 5.0
@@ -31,6 +32,8 @@ class Consumer:
         self._loop, self._on_task, self._on_error = engine.loop, on_task, on_error
         self._post, self._engine, self._ended = threads.poster(), engine, threads.event()
         self._outcomes: dict[Tenure, asyncio.Future[tuple[Any, Exception | None]]] = {}
+        self._lost_tasks: weakref.WeakSet[Tenure] = weakref.WeakSet()  # Their work may still be running.
+        self._stop_reports: set[asyncio.Task[None]] = set()
         self._worker = Worker(engine, _checked(queues, prefetch), self._hold, prefetch, worker, ttl, CLOSE_GRACE, "wait",
                               max_stall, threads.hub())
         self._worker.report_overtime, self._worker.strict = REPORT_OVERTIME, strict
@@ -43,7 +46,7 @@ class Consumer:
         self.close()
 
     def complete(self, task: BaseTask[Any], result: Any = None) -> None:
-        """Reports success in the background. It does nothing if the task is lost or already has an outcome."""
+        """Reports success in the background. For a lost task, it reports only that the work has stopped."""
         self._in_loop(lambda: self._settle(task._tenure, result, None))
 
     def fail(self, task: BaseTask[Any], error: Exception) -> None:
@@ -56,7 +59,7 @@ class Consumer:
         self._in_loop(lambda: self._worker.reconfigure(names, prefetch))
 
     def close(self) -> None:
-        """Sends the pending outcomes, and releases all other tasks."""
+        """Sends the pending outcomes, and releases the other tasks unless they are lost."""
         self._in_loop(self._stop)
         while not (self._engine.inherited or self._loop.is_closed() or self._ended.wait(1)):
             pass
@@ -76,16 +79,21 @@ class Consumer:
 
     def _stop(self) -> None:
         self._worker.stopping.set()
-        for tenure in list(self._outcomes):
+        for tenure in filter(Tenure.valid, list(self._outcomes)):
             self._settle(tenure, None, Release())
 
     def _settle(self, tenure: Tenure, result: Any, error: Exception | None) -> None:
         if (outcome := self._outcomes.pop(tenure, None)) and not outcome.done():
             outcome.set_result((result, error))
+        elif tenure in self._lost_tasks and not self._engine.closed:
+            self._lost_tasks.remove(tenure)
+            self._stop_reports.add(report := self._loop.create_task(self._worker.report_stop(tenure)))
+            report.add_done_callback(self._stop_reports.discard)
 
     def _lost(self, tenure: Tenure) -> None:
         if tenure in self._outcomes:
-            self._settle(tenure, None, tenure.error())
+            self._settle(tenure, None, StillRunning())
+            self._lost_tasks.add(tenure)
             self._report(tenure.error())
 
     def _deliver(self, tenure: Tenure) -> None:

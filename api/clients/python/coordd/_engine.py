@@ -30,6 +30,7 @@ from ._wire import Json
 from .errors import Error, Lost
 
 ADOPTED = "there is no standby, because this program would adopt it as a child; use an init process, or pass standby=True"
+CLOSED = "the client was closed"
 CONCURRENT_RENEWALS = CONCURRENT_CLEANUPS = 16
 CONCURRENT_SLOW_RENEWALS = 128  # This limit applies while the nodes respond slowly.
 TICK_LIMIT = 1.0  # The loop's clock stops during a suspend. Regular ticks also spare most new grants a wakeup of the loop.
@@ -119,7 +120,7 @@ class Engine:
 
     def schedule(self, tenure: Tenure) -> None:
         if self.closed:
-            self._lose_all("the client was closed")
+            self._lose_all(CLOSED)
         elif (tenure.renew_at < self._next_tick or tenure.limit < self._next_tick
               or self.nodes.sandbox and now() + SANDBOX_TICK < self._next_tick):
             self.renewal_loop.call_soon_threadsafe(self._admit, tenure)
@@ -266,7 +267,7 @@ class Engine:
                 self._spawn(self._renewals, self._renew(group, joint))
 
     def _end_renewals(self) -> None:
-        self._lose_all("the client was closed" if self.closed else "its event loop was closed")
+        self._lose_all(CLOSED if self.closed else "its event loop was closed")
         for task in self._renewals | self._reserving:
             task.cancel()
         self._renewal_streams.close()
@@ -301,7 +302,7 @@ class Engine:
         self.discovery.release_all()
         self.streams.end_waits()
         self.renewal_loop.call_soon_threadsafe(self._tick)
-        self._lose_all("the client was closed")  # The work may still be running, so its scope does the release.
+        self._lose_all(CLOSED)  # The work may still be running, so its scope does the release.
         await self.settle()
         unfinished = self._cleanups.copy()
         for task in unfinished:

@@ -13,6 +13,8 @@ from ._standby_table import CELLS, PROBLEM, Table
 from ._time import now
 from ._wire import Json
 
+REPORTED = ("expires_in_ms", "max_hold_left_ms", "ends_in_ms", "cancel_requested")
+
 
 class Copy(Tenure):
     """It is valid only while the application is running and has not changed or removed the record."""
@@ -47,7 +49,7 @@ class Copy(Tenure):
     def renewed(self, sent: float, response: Json) -> None:
         super().renewed(sent, response)
         if self.kind != "member":
-            response = {name: response.get(name) for name in ("expires_in_ms", "max_hold_left_ms")}
+            response = {name: response.get(name) for name in REPORTED}
             response["yield"] = self.asked_to_yield
         self._report(sent, response)
 

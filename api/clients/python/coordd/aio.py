@@ -251,19 +251,21 @@ class Client(AsyncCalls):
     def campaign(self, name: Name, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
                  wait: Duration | None = None, priority: int | None = None, ask_to_yield: bool | None = None,
                  preempt: bool | None = None, max_hold: Duration | None = None,
-                 on_conflict: OnConflict | None = None, max_stall: Duration | None = None) -> _Holding[Term]:
+                 on_conflict: OnConflict | None = None, max_stall: Duration | None = None,
+                 assume_dead: bool | None = None) -> _Holding[Term]:
         """Leads for one term, which is the `async with` block.
 
-        `ask_to_yield` asks a leader of lower priority to resign. `preempt` displaces that leader while it is still working.
+        `ask_to_yield` asks a leader of lower priority to resign, and `preempt` ends that leader's term. Both wait until the
+        leader has stopped, unless `preempt` is combined with `assume_dead`.
         """
         return _Holding(self, Term, lambda: flows.campaign(
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-            ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), max_stall)
+            assume_dead=assume_dead, ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), max_stall)
 
     async def lead(self, name: Name, run: Callable[[Term], Awaitable[object]], *, value: Any = None, candidate: str | None = None,
                    ttl: Duration = 15, priority: int | None = None, ask_to_yield: bool | None = None, preempt: bool | None = None,
                    max_hold: Duration | None = None, on_conflict: OnConflict | None = None,
-                   max_stall: Duration | None = None) -> None:
+                   max_stall: Duration | None = None, assume_dead: bool | None = None) -> None:
         """Awaits `run` in each term, until this task is cancelled or `run` returns without having been asked to."""
         scopes.reject_generator(run)
         engine = self._engine
@@ -272,7 +274,7 @@ class Client(AsyncCalls):
             try:
                 async with self.campaign(name, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
                                          ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict,
-                                         max_stall=max_stall) as term:
+                                         max_stall=max_stall, assume_dead=assume_dead) as term:
                     on_conflict = None
                     try:
                         await scopes.awaited(scopes.started(run(term)))

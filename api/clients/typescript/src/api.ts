@@ -46,8 +46,8 @@ export type ReadOptions = Options<{
 }>;
 
 export type WriteOptions = ReadOptions & Options<{
-  /** The write is executed only while this lock or leadership term is held. */
-  fence: Lock | Term | string;
+  /** The write is executed only while this grant is held. */
+  fence: Grant | string;
   /** A write that is repeated with the same key within 10 minutes is executed once (default: a random key). */
   idempotencyKey: string;
 }>;
@@ -95,8 +95,10 @@ export type CampaignOptions = HoldOptions & Options<{
   candidate: string;
   /** Asks a leader with a lower priority to resign, and waits until its term has ended. */
   askToYield: boolean;
-  /** Displaces a leader with a lower priority while it is still working. Prefer `askToYield`. */
+  /** Ends the term of a leader with a lower priority, and waits until that leader has stopped. */
   preempt: boolean;
+  /** With `preempt`, does not wait for the former leader. Use it only if that leader has stopped or its writes are fenced. */
+  assumeDead: boolean;
 }>;
 
 export type OnceOptions = Pick<LockOptions, "ttl" | "wait" | "owner" | "signal" | "maxStall"> & Options<{
@@ -186,6 +188,8 @@ export interface Grant<Data = unknown> {
   readonly name: string;
   /** The fencing token, which is larger than that of every earlier grant. */
   readonly token: number;
+  /** The value of the Coord-Fence header. For a list of locks, it is that of the first one. */
+  readonly fence: string;
   /** Aborted when the work must stop, and when the grant has been released. */
   readonly signal: AbortSignal;
   /** Aborted when the holder is asked to finish early. The grant is still valid. */
@@ -201,8 +205,6 @@ export interface Grant<Data = unknown> {
 export interface Lock extends Grant<t.LockGrant | t.LockManyGrant>, AsyncDisposable {
   /** The locks that were granted. */
   readonly names: string[];
-  /** The value of the Coord-Fence header. For a list of locks, it is that of the first one. */
-  readonly fence: string;
   /** The fence of one lock of a list. */
   fenceFor(name: string): string;
   /** Makes a shared lock exclusive, or raises the permits of a semaphore. The token changes. */
@@ -225,8 +227,6 @@ export interface Session extends Pick<Grant, "signal" | "lease" | "check">, Asyn
 }
 
 export interface Term extends Grant<t.ElectionTerm>, AsyncDisposable {
-  /** The value of the Coord-Fence header. */
-  readonly fence: string;
   /** Replaces the value that observers of the election see. */
   proclaim(value: unknown): Promise<void>;
   /** Resigns. It throws `Lost` if the term had ended before. Further calls do nothing. */

@@ -6,7 +6,7 @@ import type * as api from "./api.js";
 import { Config } from "./config.js";
 import { discover } from "./discovery.js";
 import { Held, Lost, Permanent, Refused, requireCallback, requireComplete, requireStarted, Unavailable, Unknown } from "./errors.js";
-import { FencingHandle, hold, LockHandle, TermHandle } from "./grants.js";
+import { GrantHandle, hold, LockHandle, TermHandle } from "./grants.js";
 import { Keeper } from "./keeper.js";
 import { join } from "./member.js";
 import { dispatcher, queuesOf, type NamedTask } from "./named.js";
@@ -259,9 +259,9 @@ export class Coordd implements AsyncDisposable {
     const { signal, timeout, fence, idempotencyKey: key, ...others } = options;
     // A misspelled `fence` or `idempotencyKey` must not silently remove the protection.
     for (const name of Object.keys(others)) throw new TypeError(`${JSON.stringify(name)} is not an option of ${operation}`);
-    const tenure = fence instanceof FencingHandle ? fence.tenure : undefined;
+    const tenure = fence instanceof GrantHandle ? fence.tenure : undefined;
     if (fence !== undefined && typeof fence !== "string" && !tenure) {
-      throw new TypeError("fence must be a lock, a leadership term or a fence string; tasks and members have only a token");
+      throw new TypeError("fence must be a grant or a fence string; for a member, pass member.current");
     }
     tenure?.check();
     this.#keeper.closing.throwIfAborted();

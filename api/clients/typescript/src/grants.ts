@@ -90,6 +90,10 @@ export class GrantHandle<Data> implements Grant<Data>, Scoped {
     return this.#tenure.data.lease;
   }
 
+  get fence(): string {
+    return this.#tenure.fence();
+  }
+
   get data(): Data {
     return this.#tenure.data as Data;
   }
@@ -136,13 +140,7 @@ export class ReleasableHandle<Data> extends GrantHandle<Data> {
   }
 }
 
-export class FencingHandle<Data> extends ReleasableHandle<Data> {
-  get fence(): string {
-    return this.tenure.fence();
-  }
-}
-
-export class LockHandle extends FencingHandle<Lock["data"]> implements Lock {
+export class LockHandle extends ReleasableHandle<Lock["data"]> implements Lock {
   get names(): string[] {
     return [...this.tenure.names];
   }
@@ -188,7 +186,7 @@ export class LockHandle extends FencingHandle<Lock["data"]> implements Lock {
   }
 }
 
-export class TermHandle extends FencingHandle<Term["data"]> implements Term {
+export class TermHandle extends ReleasableHandle<Term["data"]> implements Term {
   async proclaim(value: unknown): Promise<void> {
     await this.use("election.proclaim", { ...this.tenure.identity(), value });
   }

@@ -180,7 +180,8 @@ export class MemberHandle implements Member, Scoped {
     const first = !previous.data.token;
     if (!first && !this.#draining) keeper.warn(`${previous.error.message}; joining again`);
     // With a takeover, two processes that use the same ID would keep displacing each other.
-    const goal = first ? this.#goal : { ...this.#goal, args: { ...this.#goal.args, on_conflict: "reject", resume: true } };
+    const again = { on_conflict: "reject", assume_dead: undefined, resume: true };
+    const goal = first ? this.#goal : { ...this.#goal, args: { ...this.#goal.args, ...again } };
     const options = { patience: KEY_RETENTION, signal, background: true };
     while (!this.#lost && !this.#draining && !this.#leaving.signal.aborted) {
       try {

@@ -37,15 +37,17 @@ export class Deputy extends Tenure {
 
   /** A renewal without news sends no message, because unread messages would accumulate while the application hangs. */
   override renewed(sent: number, response: Renewal): void {
+    const { limit } = this;
+    super.renewed(sent, response);
     const news = JSON.stringify(this.kind === "member" ? response : [response.yield, response.cancel_requested]);
-    if (this.#reported?.news === news && response.expires_in_ms >= this.#reported.lifetime) {
+    const graceIsShorter = response.cancel_requested && this.limit < limit;
+    if (this.#reported?.news === news && !graceIsShorter && response.expires_in_ms >= this.#reported.lifetime) {
       Atomics.store(this.#reported.repeated, 0, BigInt(Math.floor(sent)));
     } else {
       const repeated = new BigInt64Array(new SharedArrayBuffer(BigInt64Array.BYTES_PER_ELEMENT));
       this.#reported = { news, lifetime: response.expires_in_ms, repeated };
       this.report({ id: this.id, sent, response, repeated });
     }
-    super.renewed(sent, response);
   }
 
   override failed(error: string, retryAt: number): void {

@@ -9,6 +9,9 @@ import { now, waitOf } from "./time.js";
 const RENEW_AT = 1 / 3; // These are fractions of the TTL.
 export const STOP_AT = 3 / 4;
 const STALL_TTLS = 3; // A term or a membership then expires after one more TTL.
+export const TIMED_OUT = "the task's timeout is about to end";
+const DEADLINE_NEAR = "the task's deadline is about to pass";
+const GRACE_ENDING = "the task was cancelled, and its grace period is about to end";
 const OPERATIONS = {
   lock: { renew: "lock.renew", release: "lock.release" },
   locks: { renew: "lock.renew", release: "lock.release_many" },
@@ -27,6 +30,7 @@ export interface Renewal {
   heartbeat_in_ms?: number;
   max_hold_left_ms?: number | null;
   timeout_left_ms?: number | null;
+  ends_in_ms?: number | null;
   /** A request to yield, or a list of them in a batch of renewals. */
   yield?: object | null;
   cancel_requested?: boolean;
@@ -40,6 +44,7 @@ export interface Granted extends Renewal {
   id?: string;
   locks?: { name: string }[];
   timeout_ms?: number;
+  deadline?: string | null;
 }
 
 /** The standby thread's protection of one grant. */
@@ -126,6 +131,11 @@ export class Tenure {
     return waitOf(this.args.max_stall ?? (bounded ? STALL_TTLS * this.ttl : Infinity));
   }
 
+  /** How long the claim of a task can last at most. A cluster of 0.10.0 reports only the timeout. */
+  get timeLimit(): number {
+    return this.data.ends_in_ms || this.data.timeout_ms || Infinity;
+  }
+
   get label(): string {
     return `${this.kind} ${JSON.stringify(this.name)}`;
   }
@@ -148,6 +158,16 @@ export class Tenure {
       this.limit = sent + 0.99 * response.max_hold_left_ms - this.ttl * (1 - STOP_AT); // Clocks may differ by 1%.
       this.limitReason = "its maxHold is about to end";
     }
+    if (response.ends_in_ms) this.limitClaim(sent, response.ends_in_ms, response.cancel_requested);
+  }
+
+  /** Makes the stop signal fire shortly before the node ends the claim, which is no sooner than `left` after `start`. */
+  limitClaim(start: number, left: number, cancelled = false): void {
+    const limit = start + 0.99 * left - Math.min(cancelled ? left : this.timeLimit, this.ttl) / 10; // Clocks may differ by 1%.
+    if (cancelled && limit >= this.limit) return;
+    const byDeadline = this.data.deadline && this.timeLimit !== this.data.timeout_ms;
+    this.limit = limit;
+    this.limitReason = cancelled ? GRACE_ENDING : byDeadline ? DEADLINE_NEAR : TIMED_OUT;
   }
 
   renewed(sent: number, response: Renewal): void {
@@ -227,8 +247,12 @@ export class Tenure {
   }
 
   fence(name = this.names[0] ?? ""): string {
+    if (this.kind === "session") throw new TypeError("a session has no fence; use one of its locks");
     if (!this.names.includes(name)) throw new TypeError(`this grant does not include ${JSON.stringify(name)}`);
-    return `${this.kind === "election" ? "election/" : ""}${encodeURIComponent(name)}:${this.data.token}`;
+    const { kind, args, data: { id, token } } = this;
+    const parts = kind === "task" ? [args.queue, id] : kind === "member" ? [args.group, id] : [name];
+    const prefix = kind === "lock" || kind === "locks" ? "" : `${kind}/`;
+    return `${prefix}${parts.map((each) => encodeURIComponent(String(each))).join("/")}:${token}`;
   }
 
   /** The arguments that identify the grant in a request. */
@@ -261,6 +285,8 @@ export class Tenure {
     const options = { repeatable: true, lane: "ending", pin: this.pin } as const;
     if (this.unrepeatable) return new Request("lease.revoke", { id: lease }, options);
     if (this.crashed) return new Request("group.leave", { ...this.identity(), failed: true }, options);
+    // The delay keeps the task from starting again before the deadline ends it.
+    if (this.reason === DEADLINE_NEAR) return new Request("queue.release", { ...this.identity(), delay: this.timeLimit }, options);
     const args = kind === "locks" ? { lease, token } : kind === "once" ? { name, token } : this.identity();
     return new Request(OPERATIONS[kind].release, args, options);
   }

@@ -10,12 +10,12 @@ import { CLAIM_WAIT } from "./crowd.js";
 import { Permanent, Refused, Release, Retry, Unavailable, Unknown } from "./errors.js";
 import { TaskHandle } from "./grants.js";
 import { parseExactly, stringify } from "./json.js";
-import { responseLimit, type Keeper } from "./keeper.js";
+import { CLOSED, responseLimit, type Keeper } from "./keeper.js";
 import { aroundHandler } from "./middleware.js";
 import { isOtherCluster, Pin } from "./pin.js";
 import { Request, type Fields } from "./request.js";
 import { onAbort } from "./signals.js";
-import { Tenure, type Cover, type Granted, type Renewal } from "./tenure.js";
+import { Tenure, TIMED_OUT, type Cover, type Granted, type Renewal } from "./tenure.js";
 import { milliseconds, now, settle, sleep, waitOf } from "./time.js";
 import { describe, truncate } from "./traceback.js";
 import type { TaskFinished } from "./types.js";
@@ -27,7 +27,7 @@ const SHORT_ERROR_BYTES = 1024; // For an error whose report a proxy has rejecte
 const SIGNAL_GRACE = 1000; // How long handlers have to react to the stop signal before their tasks are released.
 const REPORT_GRACE = 3000; // How long the last reports and releases may take after that.
 const HUNG_AFTER = 5000;
-const TIMED_OUT = "the task's timeout is about to end";
+const STOPPING = "the worker is stopping";
 
 type Outcome = { result: unknown } | { error: unknown };
 
@@ -119,12 +119,14 @@ class Worker<Payload> {
   }
 
   async #stop(dispatcher: Promise<void>): Promise<void> {
-    for (const tenure of this.#running.keys()) tenure.askToYield("the worker is stopping");
+    for (const tenure of this.#running.keys()) tenure.askToYield(STOPPING);
     await settle(this.#running.values(), this.setup.grace, this.keeper.closing);
-    for (const tenure of this.#running.keys()) tenure.lose("the worker is stopping");
+    for (const tenure of this.#running.keys()) tenure.lose(STOPPING);
     await settle(this.#running.values(), SIGNAL_GRACE);
     const releases = [...this.#running].map(([tenure, ending]) => {
       if (!this.#handling.delete(tenure)) return ending;
+      // After any other loss, a release would report that the work has stopped.
+      if (tenure.reason !== STOPPING && tenure.reason !== CLOSED) return undefined;
       this.keeper.warn(`releasing ${tenure.label}, whose handler ignores its stop signal`);
       return this.keeper.release(tenure, this.setup.overdue);
     });
@@ -245,9 +247,11 @@ class Worker<Payload> {
       if (!first) return;
       claims.gotTasks(operation);
       const claimed = await this.#claimTime(tenures, start, signal);
-      if (claimed !== undefined && (await this.keeper.confirm(first, { signal })) && !stopping.aborted) {
+      if (claimed === undefined) return;
+      for (const tenure of tenures) if (tenure.timeLimit < Infinity) tenure.limitClaim(claimed, tenure.timeLimit);
+      if ((await this.keeper.confirm(first, { signal })) && !stopping.aborted) {
         unused = null;
-        for (const tenure of tenures) this.#start(tenure, first, claimed);
+        for (const tenure of tenures) this.#start(tenure, first);
       }
     } catch (error) {
       if (this.keeper.nodes.crowd.excusesClaim(request.wait, error)) return;
@@ -264,19 +268,20 @@ class Worker<Payload> {
   }
 
   /**
-   * Returns when the timeouts of the claimed tasks began at the earliest, or nothing if the claim must be undone.
+   * Returns when the time limits of the claimed tasks began at the earliest, or nothing if the claim must be undone.
    * The request was first sent at `start`. It may have waited since, and its response may have been delayed.
    */
   async #claimTime(tenures: Tenure[], start: number, signal?: AbortSignal): Promise<number | undefined> {
     const received = now();
-    const timeout = Math.min(...tenures.map((each) => each.data.timeout_ms || Infinity));
-    const shortest = tenures.find((each) => each.data.timeout_ms === timeout);
-    if (!shortest || received - start <= timeout / 20) return start;
+    const shortest = tenures.reduce((a, b) => (b.timeLimit < a.timeLimit ? b : a));
+    if (received - start <= shortest.timeLimit / 20) return start;
     try {
       const limit = responseLimit(shortest.ttl, 100);
       const { value, sent } = await this.keeper.nodes.send<Renewal>(shortest.renewal(), { signal, limit });
-      tenures[0]?.countFrom(sent, value);
-      if (value.timeout_left_ms) return Math.max(start, Math.min(sent + value.timeout_left_ms - timeout, received));
+      if (value.cancel_requested) return undefined; // The time left may be that of the grace period.
+      tenures[0]?.countFrom(sent, { expires_in_ms: value.expires_in_ms });
+      const left = value.ends_in_ms || value.timeout_left_ms;
+      if (left) return Math.max(start, Math.min(sent + left - shortest.timeLimit, received));
       throw new Error("the cluster is too old for this library, because it does not report timeout_left_ms; "
         + "upgrade it to 0.10.0 or later");
     } catch (error) {
@@ -294,13 +299,8 @@ class Worker<Payload> {
   }
 
   /** The tasks of one claim share a lease, so the renewal that confirmed one of them counts for all. */
-  #start(tenure: Tenure, confirmed: Tenure, claimed: number): void {
+  #start(tenure: Tenure, confirmed: Tenure): void {
     tenure.countFrom(confirmed.renewedAt, { expires_in_ms: confirmed.expiresAt - confirmed.renewedAt });
-    const timeout = tenure.data.timeout_ms;
-    if (timeout) {
-      tenure.limit = claimed + 0.99 * timeout - Math.min(timeout, tenure.ttl) / 10; // Clocks may differ by 1%.
-      tenure.limitReason = TIMED_OUT;
-    }
     tenure.onLost = () => {
       if (this.#handling.has(tenure)) void sleep(HUNG_AFTER, undefined, true).then(() => this.#checkHung(tenure));
     };
@@ -345,7 +345,7 @@ class Worker<Payload> {
         this.#reports.push(this.#failed(tenure, tenure.error));
       } else if (tenure.reason !== undefined) {
         this.keeper.warn(tenure.error.message);
-        if (!tenure.code) await this.keeper.release(tenure, this.setup.overdue);
+        await this.keeper.release(tenure, this.setup.overdue); // The next task of its group may be waiting for this.
       } else if ("result" in outcome) {
         this.#reports.push(this.#done(tenure, outcome.result));
       } else if (outcome.error instanceof Release) {

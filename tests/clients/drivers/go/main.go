@@ -58,6 +58,7 @@ type command struct {
 	JoinLater                                    bool `json:"join_later"`
 	Spread                                       bool
 	AskToYield                                   bool `json:"ask_to_yield"`
+	AssumeDead                                   bool `json:"assume_dead"`
 	Value, Payload                               any
 	Arguments                                    json.RawMessage
 	Task, Schedule                               string
@@ -122,6 +123,9 @@ func describe(err error) fields {
 
 // hold reports the signals of a grant until the suite ends the work.
 func (c *command) hold(ctx context.Context, yield <-chan struct{}) error {
+	if c.Linger {
+		ctx, yield = context.Background(), nil
+	}
 	for {
 		select {
 		case <-c.finished.Done():
@@ -142,9 +146,6 @@ func (c *command) hold(ctx context.Context, yield <-chan struct{}) error {
 func (c *command) granted(ctx context.Context, g *coordd.Grant) error {
 	c.grant.Store(g)
 	c.emit("granted", fields{"token": g.Token, "names": g.Names()})
-	if c.Linger {
-		return c.hold(context.Background(), nil)
-	}
 	return c.hold(ctx, g.Yield())
 }
 
@@ -157,6 +158,7 @@ type payload struct {
 }
 
 func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, error) {
+	c.grant.Store(task.Grant)
 	c.emit("task", fields{"task": task.ID})
 	if task.Payload.Progress != nil {
 		if err := task.Progress(ctx, task.Payload.Progress); err != nil {
@@ -295,13 +297,14 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 		return nil, c.lockMany(client)
 	case "lead":
 		options := coordd.LeadOptions{Candidate: c.Candidate, Value: c.Value, TTL: ttl, Priority: c.Priority,
-			AskToYield: c.AskToYield, Preempt: c.Preempt}
+			AskToYield: c.AskToYield, Preempt: c.Preempt, AssumeDead: c.AssumeDead}
 		return nil, client.Lead(c.ctx, c.Name, options, c.granted)
 	case "once":
 		return c.once(client)
 	case "member":
 		options := coordd.MemberOptions{Address: c.Address, TTL: ttl, NoRejoin: c.Rejoin != nil && !*c.Rejoin,
-			Load: func() float64 { return c.Load }, MaxStall: waitOf(c.MaxStall), JoinLater: c.JoinLater}
+			Load: func() float64 { return c.Load }, MaxStall: waitOf(c.MaxStall), JoinLater: c.JoinLater,
+			Takeover: c.OnConflict == "takeover"}
 		if c.Health != "" || c.StallFile != "" {
 			options.Health = c.health
 		}

@@ -323,6 +323,7 @@ final class Driver {
         options = has("candidate") ? options.candidate(text("candidate")) : options;
         options = has("value") ? options.value(command.get("value")) : options;
         options = flag("ask_to_yield") ? options.askToYield() : options;
+        options = flag("assume_dead") ? options.assumeDead() : options;
         return flag("preempt") ? options.preempt() : options;
     }
 
@@ -331,6 +332,7 @@ final class Driver {
         options = has("address") ? options.address(text("address")) : options;
         options = has("health") || has("stall_file") ? options.health(this::health) : options;
         options = has("max_stall") ? options.maxStall(duration("max_stall")) : options;
+        options = has("on_conflict") ? options.takeover() : options;
         options = flag("join_later") ? options.joinLater() : options;
         return has("rejoin") && !flag("rejoin") ? options.noRejoin() : options;
     }
@@ -451,6 +453,7 @@ final class Driver {
     }
 
     private Object handle(Task<Json> task) throws Exception {
+        grant = task.claim();
         emit("task", Map.of("task", task.id()));
         Json payload = task.payload();
         if (!payload.get("progress").isNull()) {

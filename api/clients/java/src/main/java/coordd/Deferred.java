@@ -24,6 +24,7 @@ final class Deferred {
             } catch (InterruptedException e) {
                 grant.yielded.fire();
             } catch (CancellationException e) {
+                grant.tenure().unfinished = grant.lost.fired() && !Worker.endedByShutdown(grant.tenure());
                 grant.check();
                 throw e;
             } catch (ExecutionException e) {

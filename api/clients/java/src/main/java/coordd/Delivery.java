@@ -9,8 +9,6 @@ import java.util.Objects;
 
 /** Sends one request of a worker, and holds what it has claimed. */
 final class Delivery {
-    static final String TIMED_OUT = "the task's timeout is about to end";
-
     final Request request;
     /** It is empty unless the claim is valid. */
     List<Tenure> tasks = List.of();
@@ -18,7 +16,7 @@ final class Delivery {
     CoorddException error;
 
     private final Keeper keeper;
-    /** When the timeouts of the tasks began at the earliest. */
+    /** When the time limits of the tasks began at the earliest. */
     private long claimed = Clock.now();
 
     Delivery(Keeper keeper, Request request) {
@@ -52,29 +50,22 @@ final class Delivery {
             Reply terms = new Reply(task, reply.sentAt());
             received.add(new Tenure(keeper, Kind.TASK, queue + "/" + task.text("id"), identity, terms, request.pin));
         }
-        if (received.isEmpty() || !findClaimTime(stop, received) || !received.get(0).confirm(stop)) {
+        if (received.isEmpty() || !findClaimTime(stop, received)) {
             return;
         }
+        received.forEach(task -> task.limitClaim(claimed, task.timeLimit(), false));
         Tenure first = received.get(0); // All tasks of a claim share one lease.
-        for (Tenure task : received) {
-            task.countFrom(first.renewedAt, first.expiresAt - first.renewedAt);
-            task.limit = claimed + timeout(task) / 100 * 99 - Math.min(timeout(task), task.ttl) / 10; // Clocks may differ by 1%.
-            task.limitReason = TIMED_OUT;
+        if (first.confirm(stop)) {
+            received.forEach(task -> task.countFrom(first.renewedAt, first.expiresAt - first.renewedAt));
+            tasks = received;
         }
-        tasks = received;
-    }
-
-    private static long timeout(Tenure task) {
-        long timeout = task.data.number("timeout_ms") * Clock.MILLISECOND;
-        return timeout > 0 ? timeout : Clock.NEVER;
     }
 
     /** The request may have waited, and its response may have been delayed. Returns false if the claim must be undone. */
     private boolean findClaimTime(Signal stop, List<Tenure> received) {
         long arrival = Clock.now();
-        Tenure shortest = Collections.min(received, Comparator.comparingLong(Delivery::timeout));
-        long timeout = timeout(shortest);
-        if (arrival - claimed <= timeout / 20) {
+        Tenure shortest = Collections.min(received, Comparator.comparingLong(Tenure::timeLimit));
+        if (arrival - claimed <= shortest.timeLimit() / 20) {
             return true;
         }
         Reply reply;
@@ -83,13 +74,17 @@ final class Delivery {
         } catch (RefusedException e) {
             return false;
         }
-        received.get(0).countFrom(reply.sentAt(), reply.body().number("expires_in_ms") * Clock.MILLISECOND);
-        long left = reply.body().number("timeout_left_ms") * Clock.MILLISECOND;
+        Json terms = reply.body();
+        if (terms.flag("cancel_requested")) { // The time left may be that of the grace period.
+            return false;
+        }
+        received.get(0).countFrom(reply.sentAt(), terms.number("expires_in_ms") * Clock.MILLISECOND);
+        long left = terms.number(terms.number("ends_in_ms") > 0 ? "ends_in_ms" : "timeout_left_ms") * Clock.MILLISECOND;
         if (left == 0) {
             throw new CoorddException("the cluster is too old for this library, because it does not report timeout_left_ms; "
                     + "upgrade it to 0.10.0 or later");
         }
-        claimed = Math.max(claimed, Math.min(reply.sentAt() + left - timeout, arrival));
+        claimed = Math.max(claimed, Math.min(reply.sentAt() + left - shortest.timeLimit(), arrival));
         return true;
     }
 

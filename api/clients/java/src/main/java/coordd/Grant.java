@@ -69,18 +69,26 @@ public class Grant implements AutoCloseable {
         return tenure.data;
     }
 
-    /** Returns the Coord-Fence header of a lock or term. For a set of locks, this is the fence of the first lock. */
+    /** Returns the Coord-Fence header. For a set of locks, this is the fence of the first lock. A session has none. */
     public final String fence() {
         return fenceOf(tenure.names.get(0));
     }
 
     final String fenceOf(String name) {
-        StringBuilder fence = new StringBuilder(switch (tenure.kind) {
-            case LOCK, LOCK_SET -> "";
-            case TERM -> "election/";
-            default -> throw new IllegalArgumentException("only locks and leadership terms have a fence; use the token instead");
-        });
-        return Request.escape(Bytes.of(name), fence).append(':').append(token()).toString();
+        Tenure current = tenure;
+        Map<String, Object> arguments = current.arguments;
+        return switch (current.kind) {
+            case LOCK, LOCK_SET -> escape(name);
+            case TERM -> "election/" + escape(name);
+            case ONCE -> "once/" + escape(name);
+            case TASK -> "task/" + escape(arguments.get("queue")) + "/" + escape(arguments.get("id"));
+            case MEMBER -> "member/" + escape(arguments.get("group")) + "/" + escape(arguments.get("id"));
+            case SESSION -> throw new IllegalArgumentException("a session has no fence; use one of its locks");
+        } + ":" + current.token;
+    }
+
+    private static String escape(Object name) {
+        return Request.escape(Bytes.of(name.toString()), new StringBuilder()).toString();
     }
 
     /** Returns whether the work may continue. It sends no request, but reads the clock, so it notices a pause of the JVM. */

@@ -24,8 +24,13 @@ public final class LeadOptions extends GrantOptions<LeadOptions> {
         return with("ask_to_yield", true);
     }
 
-    /** Displaces a leader that has a lower priority while it is still working. Prefer {@link #askToYield}. */
+    /** Ends the term of a leader that has a lower priority, and waits until that leader has stopped. */
     public LeadOptions preempt() {
         return with("preempt", true);
+    }
+
+    /** With {@link #preempt}, does not wait for the former leader, which must have stopped or fence its writes. */
+    public LeadOptions assumeDead() {
+        return with("assume_dead", true);
     }
 }

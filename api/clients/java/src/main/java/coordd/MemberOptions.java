@@ -60,6 +60,11 @@ public final class MemberOptions extends Arguments<MemberOptions> {
         return with("on_conflict", "reject");
     }
 
+    /** Declares that a member with the same ID has stopped, so its shards and leadership pass on without a wait. */
+    public MemberOptions takeover() {
+        return with("on_conflict", "takeover");
+    }
+
     /** Treats a membership that may expire as lost, instead of joining again. */
     public MemberOptions noRejoin() {
         MemberOptions copy = copy();

@@ -13,7 +13,7 @@ public final class Option {
         this.change = change;
     }
 
-    /** Executes a write only while the lock or leadership term is held. Otherwise the write throws {@link LostException}. */
+    /** Executes a write only while the grant is held. Otherwise the write throws {@link LostException}. */
     public static Option fence(Grant grant) {
         return new Option(call -> {
             call.fence = grant.fence();

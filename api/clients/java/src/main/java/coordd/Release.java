@@ -1,5 +1,6 @@
 package coordd;
 
+import java.time.Duration;
 import java.util.Map;
 
 /** Sends the release of one grant. An interruption does not abandon it. */
@@ -8,6 +9,9 @@ final class Release {
 
     /** Returns an exception if the response proves that the grant had ended before the release, and otherwise null. */
     static LostException send(Signal stop, Tenure tenure) {
+        if (tenure.unfinished) { // A release would report that the work has stopped.
+            return null;
+        }
         Request request = request(tenure);
         boolean confirmed = false;
         try {
@@ -37,6 +41,9 @@ final class Release {
         }
         boolean isSet = tenure.kind == Kind.LOCK_SET;
         Map<String, ?> more = tenure.crashed ? Map.of("failed", true) : Map.of();
+        if (tenure.isLostBecause(Tenure.DEADLINE_NEAR)) { // The delay keeps the task from starting again before the deadline.
+            more = Map.of("delay", Duration.ofNanos(tenure.timeLimit()));
+        }
         Map<String, Object> arguments = isSet ? Map.of("lease", tenure.lease, "token", tenure.token) : tenure.identity(more);
         return Request.repeatable(tenure.kind.release, arguments, Request.Priority.FINISHING);
     }

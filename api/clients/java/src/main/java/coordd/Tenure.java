@@ -8,6 +8,9 @@ import java.util.Objects;
 /** The state and the deadlines behind a {@link Grant}. Once a tenure is shared, changes need the monitor of the keeper. */
 final class Tenure {
     static final String RELEASED = "it was released";
+    static final String TIMED_OUT = "the task's timeout is about to end";
+    static final String DEADLINE_NEAR = "the task's deadline is about to pass";
+    private static final String GRACE_ENDING = "the task was cancelled, and its grace period is about to end";
 
     /** The code is that of the response with which a node reported the loss, or empty. */
     record Loss(String reason, String code) {}
@@ -37,6 +40,8 @@ final class Tenure {
     volatile boolean unrepeatable;
     /** The release of this membership reports a failure. */
     volatile boolean crashed;
+    /** The future of its work was cancelled, so the work may still be running. */
+    volatile boolean unfinished;
     /** The session whose lease a lock uses, or null. */
     Session session;
     /** Nothing else keeps the lease alive, so its renewal proves that the grant exists. */
@@ -78,6 +83,9 @@ final class Tenure {
             limit = renewedAt + terms.number("max_hold_left_ms") * Clock.MILLISECOND / 100 * 99 - ttl / 4;
             limitReason = "its maxHold is about to end";
         }
+        if (terms.number("ends_in_ms") > 0) {
+            limitClaim(renewedAt, terms.number("ends_in_ms") * Clock.MILLISECOND, terms.flag("cancel_requested"));
+        }
         Json requests = terms.get("yield"); // In a batch of renewals, this is a list.
         if (!requests.isNull() && !List.of().equals(requests.tree) || terms.flag("cancel_requested") || terms.flag("draining")) {
             yielded.fire();
@@ -91,6 +99,26 @@ final class Tenure {
         renewAt = sent + interval;
         stopAt = sent + lifetime * 3 / 4;
         expiresAt = sent + lifetime;
+    }
+
+    /** Returns how long the claim of a task can last at most. A cluster of 0.10.0 reports only the timeout. */
+    long timeLimit() {
+        long milliseconds = data.number(data.number("ends_in_ms") > 0 ? "ends_in_ms" : "timeout_ms");
+        return milliseconds > 0 ? milliseconds * Clock.MILLISECOND : Clock.NEVER;
+    }
+
+    /** Makes the stop signal fire shortly before the node ends the claim, which is no sooner than left after start. */
+    void limitClaim(long start, long left, boolean cancelled) {
+        long signal = start + left / 100 * 99 - Math.min(cancelled ? left : timeLimit(), ttl) / 10; // Clocks may differ by 1%.
+        if (!cancelled || signal < limit) {
+            boolean byDeadline = !data.get("deadline").isNull() && timeLimit() != data.number("timeout_ms") * Clock.MILLISECOND;
+            limit = signal;
+            limitReason = cancelled ? GRACE_ENDING : byDeadline ? DEADLINE_NEAR : TIMED_OUT;
+        }
+    }
+
+    boolean isLostBecause(String reason) {
+        return loss != null && loss.reason.equals(reason);
     }
 
     boolean isValid() {

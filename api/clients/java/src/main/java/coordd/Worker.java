@@ -25,6 +25,7 @@ final class Worker {
     /** How long after the grace period a stopping worker still reports and releases tasks. */
     private static final long REPORT_GRACE = 3 * Clock.SECOND;
     private static final long OUTAGE_PAUSE = 250 * Clock.MILLISECOND;
+    private static final String STOPPING = "the worker is stopping";
 
     private final Keeper keeper;
     private final Threads threads;
@@ -78,14 +79,21 @@ final class Worker {
         abandoned.listen(threads.after(options.grace + REPORT_GRACE, abandoned::fire));
         running.forEach(task -> task.yielded.fire());
         serveWhile(() -> !running.isEmpty() && !keeper.jobs.closed.fired(), options.grace);
-        running.forEach(task -> task.lose("the worker is stopping", ""));
+        running.forEach(task -> task.lose(STOPPING, ""));
         serveWhile(() -> !running.isEmpty(), SIGNAL_GRACE);
         for (Tenure task : running) {
-            Log.warn("the handler of " + task.name + " ignores its interruption; releasing its task");
-            release(() -> Release.send(abandoned, task));
+            if (endedByShutdown(task) || task.isLostBecause(Tenure.RELEASED)) {
+                Log.warn("the handler of " + task.name + " ignores its interruption; releasing its task");
+                release(() -> Release.send(abandoned, task));
+            }
         }
         running.clear();
         serveWhile(() -> releasing > 0 || polling || !reporting.isEmpty(), Clock.NEVER);
+    }
+
+    /** Returns whether its worker's shutdown has ended a claim. Only then is a task released while its work may be running. */
+    static boolean endedByShutdown(Tenure task) {
+        return task.kind == Kind.TASK && (task.isLostBecause(STOPPING) || task.isLostBecause(Keeper.CLOSED));
     }
 
     private void serveWhile(BooleanSupplier condition, long limit) throws InterruptedException {
@@ -259,10 +267,10 @@ final class Worker {
         Thread.interrupted();
         if (!task.finish()) { // The handler may have skipped part of its work, so its result does not count.
             failure = task.lost();
-            if (!task.loss.reason().equals(Delivery.TIMED_OUT)) {
+            if (task.unfinished || !task.isLostBecause(Tenure.TIMED_OUT)) {
                 Log.warn("the outcome of a task is discarded", failure);
-                boolean gone = closedByHandler || !task.loss.code().isEmpty();
-                return gone ? () -> {} : () -> release(() -> Release.send(abandoned, task));
+                // The next task of its group may be waiting for the release.
+                return closedByHandler ? () -> {} : () -> release(() -> Release.send(abandoned, task));
             }
         }
         AttemptException choice = AttemptException.within(failure);
