@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { BIG, MARKUP, acquire, addWaiter } from "./data.js";
-import { SKIP_WAIT, act, click, panel, see, submit } from "./steps.js";
+import { STOPPED, act, click, panel, see, submit } from "./steps.js";
 
 const Reason = "a test";
 
@@ -27,7 +27,7 @@ export async function aBreakFailsIfTheHolderHasChanged(t) {
 
 export async function theNextGrantWaitsForTheFormerHolderByDefault(t) {
   const page = await t.open();
-  for (const label of ["Break", "Transfer", "Revoke"]) {
+  for (const label of ["Break", "Revoke"]) {
     const name = `waits-${label}`;
     const { lease, token } = await acquire(t, name, "old");
     await addWaiter(t, "locks", name, "new");
@@ -116,7 +116,7 @@ export async function campaignOtherActionsOnLocksLeasesAndElections(t) {
     await t.visit(page, route);
     await act(page, "Ask to yield", { Reason });
     await see(page, ".banner", "asked to yield", Reason);
-    await act(page, "Transfer", { Reason, ...SKIP_WAIT });
+    await act(page, "Transfer", { Reason, ...STOPPED });
     await see(page, `${panel("History")} tr`, "old", "transferred");
   }
   await page.locator(`${panel("Holders")} a[href^="#/leases/"]`).click();

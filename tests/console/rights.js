@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { addDeadTask, addWaiter } from "./data.js";
-import { click, see, submit } from "./steps.js";
+import { STOPPED, click, see, submit } from "./steps.js";
 
 const ALL = ["read", "use", "manage", "operate"];
 const KINDS = ["locks", "elections", "queues", "schedules", "groups", "counters", "latches", "once", "breakers", "auth/policies", "auth/tokens"];
@@ -46,7 +46,7 @@ const held = (kind, label, verb, byCaller) => async (t, n, own) => {
   const { token } = await (byCaller ? own : t.api.bind(t))("POST", `${kind}/${n}/${kind === "locks" ? "acquire?owner" : "campaign?candidate"}=a&ttl=1h`);
   if (verb === "transfer") await addWaiter(t, kind, n, "b");
   const query = verb === "transfer" ? `?token=${token}&to=b` : "";
-  return { route: `${kind}/${n}`, label, call: ["POST", `${kind}/${n}/${verb}${query}`], fields: { Reason } };
+  return { route: `${kind}/${n}`, label, call: ["POST", `${kind}/${n}/${verb}${query}`], fields: { Reason, ...(verb === "transfer" && STOPPED) } };
 };
 
 const revoke = ({ lease }) => ({ route: `leases/${lease}`, label: "Revoke", call: ["DELETE", `leases/${lease}`], fields: { Reason } });
@@ -104,7 +104,7 @@ const SCENARIOS = {
   async transferOwnSharedLock(t, n, own) {
     const { token } = await own("POST", `locks/${n}/acquire?owner=a&mode=shared&ttl=1h`);
     await addWaiter(t, "locks", n, "b");
-    return { route: `locks/${n}`, label: "Transfer", call: ["POST", `locks/${n}/transfer?token=${token}&to=b`], fields: { Reason } };
+    return { route: `locks/${n}`, label: "Transfer", call: ["POST", `locks/${n}/transfer?token=${token}&to=b`], fields: { Reason, ...STOPPED } };
   },
   ownLease: async (_t, _n, own) => revoke(await own("POST", "leases?ttl=1h")),
   othersLease: async (t) => revoke(await t.api("POST", "leases?ttl=1h")),

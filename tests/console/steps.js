@@ -12,6 +12,9 @@ export const panel = (title) => `section[aria-label="${title}"]`;
 /** The field with which a dialog declares the holder dead. */
 export const SKIP_WAIT = { "Next grant": "Immediately" };
 
+/** The field that confirms a transfer. */
+export const STOPPED = { "Type stopped to confirm": "stopped" };
+
 /** Fills in the open dialog and submits it. */
 export async function submit(page, fields = {}) {
   for (const [label, value] of Object.entries(fields)) {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { exec } from "node:child_process";
 import { promisify } from "node:util";
 import { acquire, addWaiter, MARKUP } from "./data.js";
-import { SKIP_WAIT, act, click, panel, see, submit } from "./steps.js";
+import { STOPPED, act, click, panel, see, submit } from "./steps.js";
 
 const HOSTILE = "javascript:alert(1)/../'\"$(false)`false`\\n%s %2F#?[1]{a,b}!";
 const OVERRIDE = "\u202e";
@@ -63,8 +63,8 @@ export async function campaignATransferGoesToTheChosenWaiter(t) {
   for (const owner of ["a b", "a  b"]) await addWaiter(t, "locks", "spaces", owner);
   const page = await t.open("locks/spaces");
   await click(page, "Transfer");
-  await page.getByLabel("Recipient").selectOption({ index: 1 });
-  await submit(page, { Reason: "a test", ...SKIP_WAIT });
+  await page.locator("dialog select").selectOption({ index: 1 });
+  await submit(page, { Reason: "a test", ...STOPPED });
   await see(page, `${panel("History")} tr`, "transferred");
   assert.equal((await t.api("GET", "locks/spaces")).holders[0].owner, "a  b");
 }

@@ -71,10 +71,10 @@ export function holderActions(kind, object, holders, waiters) {
     })),
     holders.length === 1 && waiters.length > 0 && destructiveAction("Transfer", lacks("use", path) || belongsToAnother(holders[0].by), () => ({
       title: `Transfer the ${kind} ${object.name}`,
-      text: `This takes the ${kind} from ${who} and grants it to a waiter with a new fencing token.`,
-      fields: [{ name: "to", label: "Recipient", choices: [...new Set(waiters)] }, ...nextGrantFields()],
-      call: (values) => ({ path: `${url}/transfer`, query: { token: holders[0].token, to: values.to, ...assumeDead(values) } }),
-      result: waitNotice,
+      text: `This declares that ${who} has stopped, and grants the ${kind} to a waiter immediately. If it may still be running, use Break.`,
+      fields: [{ name: "to", label: "Recipient", choices: [...new Set(waiters)] }],
+      typed: "stopped",
+      call: ({ to }) => ({ path: `${url}/transfer`, query: { token: holders[0].token, to } }),
     })),
     destructiveAction("Break", lacks("manage", path), () => ({
       title: `Break the ${kind} ${object.name}`,
