@@ -73,7 +73,7 @@ def test_a_moved_wait_keeps_its_place_for_three_log_entries(cases: Any, cluster:
             t.api("POST", "queues/{}/tasks", {"payload": {"do": "complete", "result": 1}})
             t.command.next("task")
         else:
-            t.api("POST", "locks/{}/break")
+            t.api("POST", "locks/{}/break?assume_dead=true")
             t.command.next("granted")
 
 
@@ -94,7 +94,7 @@ def test_grants_and_waits_survive_a_death_behind_a_proxy_that_drops_headers(ever
         dying.closed.set()
         program.outlasts_its_ttl()
         assert sum(each.renews for each in proxy.matching("/v1/batch")) <= 1, t.name
-        t.api("POST", "locks/{}-awaited/break")
+        t.api("POST", "locks/{}-awaited/break?assume_dead=true")
         t.api("POST", "queues/{}/tasks", {"payload": {"do": "complete", "result": 1}})
         assert waiter.next("granted")["token"] == t.holders("-awaited")[0]["token"], t.name
         program.grants["task"].next("task")

@@ -8,7 +8,7 @@ import pytest
 
 from tests.clients.conftest import Case
 from tests.clients.driver import LONG, Command, eventually
-from tests.clients.relay import Relay
+from tests.clients.relay import PASS, Relay
 
 Everyone = Callable[..., Any]
 TTL = 3
@@ -113,6 +113,21 @@ def cancelled_task(t: Case) -> None:
                                   replaced_member, cancelled_task])
 def test_the_next_grant_follows_when_the_work_has_returned(everyone: Everyone, case: Callable[[Case], None]) -> None:
     everyone(case)
+
+
+def test_a_broken_lock_is_free_when_its_scope_has_ended(everyone: Everyone) -> None:
+    """The program may exit, or try to acquire the lock again."""
+    def delay(_: object) -> str:
+        time.sleep(0.3)
+        return PASS
+
+    @everyone
+    def _(t: Case) -> None:
+        held = (former := Former(t)).hold(name=t.name)
+        former.lose(held, lambda: t.api("POST", "locks/{}/break"))
+        former.relay.rule = delay
+        held.finish().error("lost")
+        t.api("POST", "locks/{}/acquire")
 
 
 def test_a_stopping_worker_does_not_report_that_a_lost_handler_has_returned(everyone: Everyone) -> None:

@@ -180,6 +180,8 @@ func (g *Grant) Release() error {
 			ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
 			defer cancel()
 			g.releaseErr, _ = lost, g.sendRelease(ctx)
+		case lost.code != "": // A node has reported the loss, so the next grant waits for this release.
+			g.releaseErr, _ = lost, g.sendRelease(context.Background())
 		default:
 			g.releaseErr = lost
 			c.later(func(ctx context.Context) { _ = g.sendRelease(ctx) })

@@ -187,6 +187,8 @@ class Engine:
                 return Lost(tenure.error().name, reason) if reason else None
             if self.closed and not tenure.inherited:
                 yield from flows.release(self.nodes, tenure, CLOSE_LIMIT)
+            elif tenure.code not in ("", ABANDONED) and not tenure.inherited:  # The next grant waits for this release.
+                yield from flows.release(self.nodes, tenure)
             else:
                 self.abandon(tenure)
             return tenure.error()

@@ -369,7 +369,9 @@ export class Keeper {
   async end(tenure: Tenure): Promise<Lost | undefined> {
     this.drop(tenure);
     if (!tenure.valid()) {
-      this.later(() => this.release(tenure));
+      // If a node has reported the loss, the next grant waits for this release.
+      if (tenure.code) await this.track(this.release(tenure));
+      else this.later(() => this.release(tenure));
       return tenure.error;
     }
     tenure.lose("it was released");

@@ -81,6 +81,10 @@ export class Holders {
 
   /** Redirected clients return to their own cluster, which a member must not join. The code prevents that. */
   signalRedirected(): void {
-    for (const [nodes, tenure] of this.#all()) if (nodes.testNode) tenure.lose("the test node has stopped", "member_fenced");
+    for (const [nodes, tenure] of this.#all()) {
+      if (!nodes.testNode) continue;
+      tenure.expiresAt = -Infinity; // There is nothing to release.
+      tenure.lose("the test node has stopped", tenure.kind === "member" ? "member_fenced" : "");
+    }
   }
 }

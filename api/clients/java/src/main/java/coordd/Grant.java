@@ -192,6 +192,8 @@ public class Grant implements AutoCloseable {
             limit.listen(keeper.transport.threads.after(Jobs.CLOSE_LIMIT, limit::fire));
             Release.send(limit, last);
             limit.fire();
+        } else if (!valid && !last.loss.code().isEmpty()) { // A node has reported the loss, so the next grant waits for this.
+            Release.send(keeper.jobs.aborted, last);
         } else if (!valid) {
             keeper.jobs.later(() -> Release.send(keeper.jobs.aborted, last));
         }
