@@ -84,7 +84,7 @@ public class Full {
         assert lock("daily report", HOUR).isEmpty();
         SimpleLock broken = lock("job", HOUR).orElseThrow();
         long token = provider.token("job");
-        client.call(Api.lockBreak("billing/job"));
+        client.call(Api.lockBreak("billing/job").assumeDead(true));
         SimpleLock next = CompletableFuture.supplyAsync(() -> lock("job", HOUR)).join().orElseThrow();
         assert provider.token("job") == token;
         assert broken.extend(HOUR, HOUR).isEmpty();

@@ -69,10 +69,11 @@ func (n *Node) endIfHeld(kind Kind, name string) (bool, error) {
 	}
 	switch kind {
 	case Lock:
-		broken, err := coordd.Call(ctx, c, api.LockBreakArgs{Name: name, Reason: "coorddtest"})
-		return broken.Ended > 0, err
+		ended, err := n.takeAway(ctx, "lock.break", api.Args{"name": name, "reason": "coorddtest"})
+		return ended > 0, err
 	case Election:
-		return true, c.Call(ctx, "election.break", api.Args{"name": name, "reason": "coorddtest"}, nil)
+		_, err := n.takeAway(ctx, "election.break", api.Args{"name": name, "reason": "coorddtest"})
+		return true, err
 	case Member:
 		return true, c.Call(ctx, "group.fail", api.Args{"group": parent, "id": id}, nil)
 	case Task:
@@ -86,11 +87,25 @@ func (n *Node) endIfHeld(kind Kind, name string) (bool, error) {
 		if err := c.Call(ctx, "once.get", api.Args{"name": name}, &once); err != nil || once.Lease == "" {
 			return false, err
 		}
-		return true, c.Call(ctx, "lease.revoke", api.Args{"id": once.Lease}, nil)
+		_, err := n.takeAway(ctx, "lease.revoke", api.Args{"id": once.Lease})
+		return true, err
 	case Session:
 		return n.endSessions(ctx, name)
 	}
 	return false, fmt.Errorf("%q is not a kind of grant", kind)
+}
+
+// takeAway also ends the wait for the former holder, which only a node that is not a sandbox begins.
+// It returns the number of holders of a broken lock.
+func (n *Node) takeAway(ctx context.Context, operation string, arguments api.Args) (ended int64, err error) {
+	var result struct {
+		Ended         int64
+		NextGrantInMs int64 `json:"next_grant_in_ms"`
+	}
+	if err = n.Client.Call(ctx, operation, arguments, &result); err == nil && result.NextGrantInMs > 0 {
+		err = n.Client.Call(ctx, operation, arguments, nil, coordd.WithArgument("assume_dead", true))
+	}
+	return result.Ended, err
 }
 
 func (n *Node) endSessions(ctx context.Context, owner string) (held bool, err error) {
@@ -100,7 +115,8 @@ func (n *Node) endSessions(ctx context.Context, owner string) (held bool, err er
 	err = n.Client.Call(ctx, "lease.list", api.Args{"prefix": owner, "limit": 1000}, &page)
 	for _, each := range page.Leases {
 		if err == nil && each.Owner == owner && each.Kind == "named" {
-			held, err = true, n.Client.Call(ctx, "lease.revoke", api.Args{"id": each.Lease}, nil)
+			held = true
+			_, err = n.takeAway(ctx, "lease.revoke", api.Args{"id": each.Lease})
 		}
 	}
 	return held, err

@@ -177,6 +177,16 @@ func TestFlagsForAClusterSelectAnOrdinaryNode(t *testing.T) {
 	r.expect("needs a sandbox", func() { n.Outage() })
 }
 
+func TestALostGrantIsFreeOnAnOrdinaryNode(t *testing.T) {
+	n := Start(t, "--peer-listen", "127.0.0.1:0")
+	for kind, operation := range map[Kind]string{Lock: "lock.acquire", Election: "election.campaign"} {
+		for range [2]struct{}{} {
+			n.check(n.Client.Call(context.Background(), operation, map[string]any{"name": "a", "ttl": "1h"}, nil))
+			n.LoseNamed(kind, "a")
+		}
+	}
+}
+
 // control calls the shared sandbox as a different run would. It returns the detail of the error, if there is one.
 func control(t *testing.T, action string) string {
 	if os.Getenv("COORDD_SANDBOX_URL") == "" {

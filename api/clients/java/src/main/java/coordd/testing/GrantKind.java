@@ -2,9 +2,13 @@ package coordd.testing;
 
 import coordd.Api;
 import coordd.Client;
+import coordd.Json;
+import coordd.Operation;
+import coordd.Option;
 import coordd.RefusedException;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 
 /** The kinds of grants that {@link TestNode#lose(GrantKind, String)} can end. */
 public enum GrantKind {
@@ -41,9 +45,9 @@ public enum GrantKind {
                     "the name of a task is QUEUE/ID, and that of a member is GROUP/ID, but this name is " + name);
         }
         return switch (this) {
-            case LOCK -> client.call(Api.lockBreak(name).reason("test")).ended() > 0;
+            case LOCK -> breakLock(client, name);
             case ELECTION -> {
-                client.call(Api.electionBreak(name).reason("test"));
+                takeAway(client, "election.break", Map.of("name", name, "reason", "test"));
                 yield true;
             }
             case MEMBER -> {
@@ -66,9 +70,23 @@ public enum GrantKind {
         };
     }
 
+    static boolean breakLock(Client client, String name) throws InterruptedException {
+        return takeAway(client, "lock.break", Map.of("name", name, "reason", "test")).get("ended").as(long.class) > 0;
+    }
+
+    /** Also ends the wait for the former holder, which only a node that is not a sandbox begins. */
+    private static Json takeAway(Client client, String name, Map<String, ?> arguments) throws InterruptedException {
+        Operation<Json> operation = Operation.of(name, arguments);
+        Json result = Json.of(client.call(operation));
+        if (!result.get("next_grant_in_ms").isNull()) {
+            client.call(operation, Option.argument("assume_dead", true));
+        }
+        return result;
+    }
+
     private static boolean revoke(Client client, List<String> leases) throws InterruptedException {
         for (String lease : leases) {
-            client.call(Api.leaseRevoke(lease));
+            takeAway(client, "lease.revoke", Map.of("id", lease));
         }
         return !leases.isEmpty();
     }

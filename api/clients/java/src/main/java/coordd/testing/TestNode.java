@@ -168,7 +168,7 @@ public final class TestNode implements AutoCloseable {
 
     /** Takes a lock from its holders. For the holders in this process, the lock is invalid when the method returns. */
     public void loseLock(String name) throws InterruptedException {
-        loseBy(() -> client().call(Api.lockBreak(name).reason("test")));
+        loseBy(() -> GrantKind.breakLock(client(), name));
     }
 
     private void loseBy(Action ending) {
