@@ -97,7 +97,9 @@ def revoked_run(t: Case) -> None:
 
 
 def replaced_member(t: Case) -> None:
-    member = (former := Former(t)).hold("member", group=t.name, member="m")
+    former = Former(t)
+    t.api("PUT", "groups/{}?leader=true")
+    member = former.hold("member", group=t.name, member="m")
     former.lose(member, lambda: t.stack.callback(t.c.hold("member", group=t.name, member="m", ttl=LONG).tell, "finish"))
     former.hand_over(member, lambda: t.api("GET", MEMBER)["leads"])
 
@@ -146,6 +148,7 @@ def test_a_caller_can_declare_the_holder_dead(everyone: Everyone) -> None:
         t.c.hold("lead", name=t.name, ttl=LONG, priority=1, preempt=True, assume_dead=True).finish().result()
 
     def member(t: Case) -> None:
+        t.api("PUT", "groups/{}?leader=true")
         t.api("PUT", MEMBER + "?ttl=5m")
         joined = t.c.hold("member", group=t.name, member="m", ttl=LONG, on_conflict="takeover")
         assert t.api("GET", MEMBER)["leads"]

@@ -38,6 +38,7 @@ ENDS: dict[str, tuple[Callable[[Node, str], object], Callable[[Node], object]]] 
 def test_the_next_grant_follows_when_the_command_has_stopped(node: Node, client: Start, tmp_path: Path, wrapper: str) -> None:
     """A relay that claims to be a sandbox makes the wrapper renew often, so that its TTL can be long."""
     take_away, follows = ENDS[wrapper]
+    node.request("PUT", "/v1/groups/web?leader=true")
     task, _ = enqueue(node, group="g"), enqueue(node, group="g")
     with Relay(node.port) as relay:
         relay.added_headers = b"Coord-Sandbox: 1\r\n"
@@ -52,6 +53,7 @@ def test_the_next_grant_follows_when_the_command_has_stopped(node: Node, client:
 
 
 def test_a_takeover_applies_only_to_the_first_join(node: Node, client: Start, tmp_path: Path) -> None:
+    node.request("PUT", "/v1/groups/web?leader=true")
     node.request("PUT", MEMBER + "?ttl=5m")
     with Relay(node.port) as relay:
         relay.added_headers = b"Coord-Sandbox: 1\r\n"
