@@ -74,3 +74,12 @@ def test_the_command_is_stopped_before_the_deadline_of_its_task(node: Node, clie
     until(lambda: get(node, task)["state"] == "dead", "the deadline has passed")
     assert [2 < float(at) - enqueued < 3 for at in lines(tmp_path / "stopped")] == [True]
     assert (get(node, task)["dead_reason"], get(node, task)["attempts"]) == ("deadline", 1)
+
+
+@pytest.mark.parametrize("wrapper, name", [("work jobs --tasks 1", "task/$COORD_QUEUE/$COORD_TASK"), ("once job", "once/job"),
+                                           ("member web a", "member/web/a")])
+def test_the_token_of_each_wrapper_is_a_fence(node: Node, client: Start, wrapper: str, name: str) -> None:
+    enqueue(node)
+    script = f'echo "{name}:$COORD_FENCING_TOKEN" >&2; "$COORDD" put state written --fence "{name}:$COORD_FENCING_TOKEN"'
+    fence = ended(client(*wrapper.split(), "--", "sh", "-c", script))[2].strip()
+    assert ended(client("put", "state", "late", "--fence", fence))[0] == 1 and get(node, "/v1/kv/state")["value"] == "written"
