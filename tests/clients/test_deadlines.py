@@ -163,7 +163,7 @@ def lock_acquired_again_on_its_lease(t):
     name, lease = t.name + "b", broken.tell("data").result()["lease"]
     other = t.name + "c"  # It keeps the lease alive during the transaction.
     t.api("POST", "txn", json.dumps({"then": [
-        {"op": "lock.acquire", "name": other, "lease": lease}, {"op": "lock.break", "name": name},
+        {"op": "lock.acquire", "name": other, "lease": lease}, {"op": "lock.break", "name": name, "assume_dead": True},
         {"op": "lock.acquire", "name": name, "lease": lease}, {"op": "lock.break", "name": other}]}))
     eventually(lambda: broken.seen("lost"), "the stop signal")
     quiet.finish().result()

@@ -82,4 +82,4 @@ def test_the_token_of_each_wrapper_is_a_fence(node: Node, client: Start, wrapper
     enqueue(node)
     script = f'echo "{name}:$COORD_FENCING_TOKEN" >&2; "$COORDD" put state written --fence "{name}:$COORD_FENCING_TOKEN"'
     fence = ended(client(*wrapper.split(), "--", "sh", "-c", script))[2].strip()
-    assert ended(client("put", "state", "late", "--fence", fence))[0] == 1 and get(node, "/v1/kv/state")["value"] == "written"
+    assert ended(client("put", "state", "late", "--fence", fence))[0] == 1 and get(node, "/v1/kv/state") == "written"
