@@ -25,7 +25,7 @@ def test_201_a_term_of_office(client, name):
     assert (int(headers["Coord-Token"]), headers["Coord-Lease"]) == (term["token"], term["lease"])
     assert 0 < int(headers["Coord-Expires-In-Ms"]) <= 20000
     view = look(client, name)
-    assert set(view) == {"name", "leader", "token", "candidates", "candidate_count", "history", "revision", "yield"}
+    assert set(view) == {"name", "leader", "token", "candidates", "candidate_count", "history", "revision", "yield", "next_grant_in_ms"}
     assert set(view["leader"]) == LEADER
     assert (view["leader"]["token"], view["leader"]["lease"]) == (term["token"], term["lease"])
     assert TIME.match(view["leader"]["since"]) and 0 < view["leader"]["expires_in_ms"] <= 20000
@@ -35,7 +35,7 @@ def test_201_a_term_of_office(client, name):
 
 def test_200_an_election_never_held(client, name):
     assert look(client, name) == {"name": name, "leader": None, "token": None, "candidates": [], "candidate_count": 0,
-                                  "history": [], "revision": 0, "yield": None}
+                                  "history": [], "revision": 0, "yield": None, "next_grant_in_ms": None}
 
 
 def test_200_the_same_lease_has_the_same_term(client, name):
@@ -114,7 +114,7 @@ def test_409_only_the_leader_may(client, name):
     for what, more in (("proclaim", "&value=1"), ("transfer", "&to=x"), ("renew", "")):
         refused = problem(act(client, name, what, old, more), 409, "not_leader")
         assert set(refused["leader"]) == LEADER
-        assert (refused["leader"]["candidate"], refused["leader"]["token"], refused["token"]) == ("new", new, new)
+        assert (refused["leader"]["candidate"], refused["leader"]["token"], refused["token"]) == ("new", None, None)
     assert look(client, name)["leader"]["value"] == "here"
 
 
@@ -142,7 +142,7 @@ def test_200_412_is_the_token_current(client, name):
     problem(client.request("GET", f"/v1/elections/{name}/check?token={term['token'] - 1}"), 412, "fenced")
     act(client, name, "resign", term["token"])
     refused = problem(client.request("GET", f"/v1/elections/{name}/check?token={term['token']}"), 412, "fenced")
-    assert (refused["leader"], refused["token"]) == (None, term["token"])
+    assert (refused["leader"], refused["token"]) == (None, None)
 
 
 def test_422_what_contradicts_itself(client, name):
@@ -172,13 +172,14 @@ def test_423_somebody_else_leads(client, name):
     term = campaign(client, name, "candidate=x&value=here")
     held = problem(client.request("POST", f"/v1/elections/{name}/campaign?candidate=y"), 423, "election_held")
     assert HELD <= set(held) and held["leader"]["value"] == "here"
-    assert (held["leader"]["token"], held["candidates"], held["position"]) == (term["token"], 0, None)
+    assert (held["leader"]["token"], held["candidates"], held["position"]) == (None, 0, None)
 
 
 def test_an_operator_breaks_a_term(client, name):
     problem(client.request("POST", f"/v1/elections/{name}/break?reason=x"), 409, "nobody_leads")
     token = campaign(client, name, "candidate=stuck")["token"]
     status, _, broken = client.request("POST", f"/v1/elections/{name}/break", {"reason": "stuck since noon"})
+    assert 0 < broken.pop("next_grant_in_ms") <= 30000
     assert (status, broken) == (200, {"name": name, "candidate": "stuck", "token": token})
     past = look(client, name)["history"][0]
     assert (past["token"], past["reason"], past["detail"]) == (token, "broken", "stuck since noon")
@@ -370,7 +371,8 @@ def test_lists_by_prefix_and_page(client, name):
     assert cursor is None
     assert [e["name"] for e in listed] == [f"{name}/{i}" for i in range(5)]
     assert [e["leader"]["value"] for e in listed] == [str(i) for i in range(5)]
-    assert set(listed[0]) == {"name", "leader", "token", "candidates", "revision"} and set(listed[0]["leader"]) == LEADER
+    assert set(listed[0]) == {"name", "leader", "token", "candidates", "revision", "next_grant_in_ms"}
+    assert set(listed[0]["leader"]) == LEADER
 
 
 def test_leader_and_history_outlive_the_node(own_node):

@@ -20,11 +20,14 @@ def test_a_connection_leads_as_long_as_it_is_open(node, client, name):
     asked = one.event()
     assert (asked["type"], asked["data"]) == ("yield", {"token": token, "owner": "me", "reason": "r"})
     one.close()
+    until(lambda: look(client, name)["next_grant_in_ms"], "the election waits for its former leader")
+    problem(client.request("POST", f"/v1/elections/{name}/campaign?candidate=three"), 423, "election_held")
+    client.request("POST", f"/v1/elections/{name}/resign?token={token}")
     held = two.event()
     assert held["type"] == "held" and held["data"]["token"] > token
     ended = look(client, name)["history"][0]
     assert (ended["token"], ended["reason"]) == (token, "client_gone")
-    assert client.request("POST", f"/v1/elections/{name}/campaign?candidate=three&priority=1&preempt=true")[0] == 201
+    assert client.request("POST", f"/v1/elections/{name}/campaign?candidate=three&priority=1&preempt=true&assume_dead=true")[0] == 201
     over = two.event()
     assert (over["type"], over["data"]["reason"], over["data"]["detail"]) == (
         "ended", "transferred", "preempted by three, whose priority is 1")

@@ -131,7 +131,7 @@ def test_who_joins_again_takes_the_place(client, g):
     second = join(client, g, "n1")
     assert second > first and moves(client, g, "n1")[-1][1] == "taken_over"
     status, _, refused = beat(client, g, "n1", first)
-    assert (status, refused["code"], refused["token"], refused["state"]) == (409, "member_fenced", second, "alive")
+    assert (status, refused["code"], refused["token"], refused["state"]) == (409, "member_fenced", None, "alive")
     assert beat(client, g, "n1", second)[0] == 200
     status, _, refused = client.request("PUT", f"{g}/members/n1?on_conflict=reject")
     assert (status, refused["code"]) == (409, "member_alive")

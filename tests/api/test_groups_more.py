@@ -30,7 +30,7 @@ def join(client, g, member, query="ttl=5m"):
 
 
 def leave(client, g, member):
-    assert client.request("DELETE", f"{g}/members/{member}?force=true")[0] == 204
+    assert client.request("DELETE", f"{g}/members/{member}?force=true&assume_dead=true")[0] == 204
 
 
 def beat(client, g, member, token, query=""):
@@ -358,7 +358,7 @@ def test_another_token_is_refused(client, g):
     for method, path in (("POST", "/members/a/heartbeat?"), ("DELETE", "/members/a?"), ("POST", "/members/a/drain?"), ("POST", "/members/a/fail?"),
                          ("PUT", "/members/a?"), ("POST", "/broadcasts/1/ack?member=a&")):
         status, _, refused = client.request(method, f"{g}{path}token={token + 1}")
-        assert (status, refused["code"], refused["token"], refused["state"]) == (409, "member_fenced", token, "alive"), (method, path)
+        assert (status, refused["code"], refused["token"], refused["state"]) == (409, "member_fenced", None, "alive"), (method, path)
     leave(client, g, "a")
     for method, path in (("POST", "/members/a/heartbeat?"), ("POST", "/members/a/drain?"), ("POST", "/members/a/fail?"), ("PUT", "/members/a?"),
                          ("POST", "/broadcasts/1/ack?member=a&")):

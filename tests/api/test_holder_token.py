@@ -15,7 +15,7 @@ CASES = [
     ("POST elections/{}/campaign?candidate=a", "POST elections/{}/renew?token=1", "not_leader"),
     ("POST once/{}/begin", "POST once/{}/begin", "once_held"),
     ("POST once/{}/begin", "POST once/{}/complete?token=1", "stale_token"),
-    ("POST barriers/{}/enter?id=a&parties=1", "POST barriers/{}/enter?id=b&parties=2", "barrier_mismatch"),
+    ("POST barriers/{}/enter?id=a&parties=1", "POST barriers/{}/enter?id=b&parties=2", "barrier_closed"),
     ("PUT groups/{}/members/m", "PUT groups/{}/members/m?on_conflict=reject", "member_alive"),
     ("PUT groups/{}/members/m", "POST groups/{}/members/m/heartbeat?token=1", "member_fenced")]
 

@@ -60,7 +60,7 @@ def test_every_end_of_a_wait_follows_its_keepalives(tmp_path):
         assert outer["granted"].read(1) == b"\n"
         assert not readable(unasked.connection.sock) and not readable(head.connection.sock)
 
-        node.request("POST", "/v1/locks/granted/break")
+        node.request("POST", "/v1/locks/granted/break?assume_dead=true")
         status, headers, grant = finish(outer["granted"])
         assert (status, grant["name"], int(headers["Coord-Token"])) == (201, "granted", grant["token"])
         assert clients["granted"].request("POST", f"/v1/locks/granted/release?token={grant['token']}")[2]["released"]

@@ -82,7 +82,7 @@ def test_a_connection_that_is_cut_counts_as_a_loss(client, node, name):
     stream.socket.close()
     until(lambda: look(client, name)["history"], "it is over")
     assert look(client, name)["history"][0]["reason"] == "client_gone"
-    assert problem(client.request("POST", f"/v1/locks/{name}/acquire"), 423, "lock_held")["delayed_ms"] > 0
+    assert problem(client.request("POST", f"/v1/locks/{name}/acquire"), 423, "lock_held")["next_grant_in_ms"] > 0
 
 
 def test_what_was_granted_under_a_key_and_is_over(client, name):

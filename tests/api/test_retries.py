@@ -97,7 +97,7 @@ def test_a_refusal_is_tried_anew(client, name, retry):
     path = f"/v1/locks/{name}/acquire?owner=me"
     held = keyed(client, retry, path)
     problem(held, 423, "lock_held")
-    client.request("POST", f"/v1/locks/{name}/break?reason=test")
+    client.request("POST", f"/v1/locks/{name}/break?reason=test&assume_dead=true")
     granted, again = keyed(client, retry, path), keyed(client, retry, path)
     assert granted[0] == 201 and not replayed(granted)
     assert replayed(again) and again[2]["token"] == granted[2]["token"]

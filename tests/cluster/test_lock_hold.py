@@ -72,6 +72,7 @@ def test_holds_by_connections_of_all_nodes_exclude_each_other(shared, hold):
         holder = next_holder(streams)
         tokens.append(holder.event()["data"]["token"])
         streams.remove(holder)
+        assert shared[names[0]].request("POST", f"/v1/locks/a/release?token={tokens[-1]}")[0] == 200
         holder.close()
     assert tokens == sorted(tokens) and len(set(tokens)) == 9
 

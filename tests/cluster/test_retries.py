@@ -51,7 +51,7 @@ def test_the_first_answer_stands_when_a_node_dies(cluster, victim):
         assert again[2]["results"][1]["result"]["token"] == first[2]["results"][1]["result"]["token"]
         again = repeated(cluster, node, "held", "POST", "/v1/locks/l/acquire?owner=other")
         assert again[0] == 423 and not replayed(again)  # a refusal is tried anew
-        assert again[2]["holder"]["token"] == refused[2]["holder"]["token"]
+        assert again[2]["holder"]["since"] == refused[2]["holder"]["since"]
         assert repeated(cluster, node, "txn", "POST", "/v1/txn", {"then": []})[2]["code"] == "idempotency_key_reused"
     cluster.restart(dead)
     again = repeated(cluster, dead, "txn", "POST", "/v1/txn", body)

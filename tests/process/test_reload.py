@@ -69,7 +69,7 @@ def test_a_closed_terminal_ends_it(tmp_path):
 def test_who_takes_from_others_leaves_a_line(tmp_path):
     with Node(tmp_path, "--log-format", "json") as node:
         assert node.request("POST", "/v1/locks/a/acquire?ttl=10m&owner=x")[0] == 201
-        assert node.request("POST", "/v1/locks/a/break?reason=it+hangs")[0] == 200
+        assert node.request("POST", "/v1/locks/a/break?reason=it+hangs&assume_dead=true")[0] == 200
         line = said(node, "audited operation performed")
         assert line.items() >= {"operation": "lock.break", "client": "127.0.0.1", "name": "a", "reason": "it hangs"}.items()
         assert node.request("POST", "/v1/locks/a/break")[0] == 409

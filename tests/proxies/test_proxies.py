@@ -119,7 +119,7 @@ def test_no_proxy_holds_back_the_keepalives_of_a_wait(node, tmp_path):
                 clients[lock].send("POST", f"/v1/locks/{lock}/acquire?wait=10m", headers=ASK)
         for lock, outer in {lock: begin(client) for lock, client in clients.items()}.items():
             assert outer.read(1) == b"\n", lock
-            node.request("POST", f"/v1/locks/{lock}/break")
+            node.request("POST", f"/v1/locks/{lock}/break?assume_dead=true")
             status, _, grant = finish(outer)
             assert (status, grant["name"]) == (201, lock)
 

@@ -60,6 +60,8 @@ def keys(api):
     compare = {"op": "kv.compare", "key": "config/mode", "value": "active"}
     api.show("txn", **{"if": [compare], "then": [{"op": "kv.put", "key": "config/owner", "value": "team-a"}]})
     api.show("txn", as_operation="kv.compare", **{"if": [compare]})
+    token = api.call("once.begin", name="export", ttl=TTL)["token"]
+    api.show("txn", as_operation="fence.check", **{"if": [{"op": "fence.check", "name": "once/export", "token": token}]})
     api.show("txn", as_operation="kv.range", then=[{"op": "kv.range", "prefix": "config/", "order": "revision", "limit": 1}])
     api.show("usage.get", path="/kv/config/")
     api.show("quota.put", name="team-a", paths=["/kv/team-a/*", "/queues/team-a-*"], max_bytes=1000000000)

@@ -11,7 +11,7 @@ STANDARD = {"code", "type", "title", "status", "detail", "retryable"}
 # The scenarios do not reach the size limits, a crash, a trimmed history, a lock delay or an old feature level.
 NOT_PROVOKED = {"too_many_waiters", "lease_full", "too_many_keys", "group_full", "barrier_broken", "revision_gone",
                 "limit_mismatch"}
-NOT_FILLED = {"delayed_ms", "oldest"}
+NOT_FILLED = {"delayed_ms", "next_grant_in_ms", "oldest"}
 
 
 def locks(api, fail):

@@ -195,7 +195,7 @@ def discover(cluster, clients):
         members.append(f"m{number}")
         cluster.call("PUT", f"groups/app-fleet/members/{members[-1]}?ttl=1h")
         if len(members) > GROUP_SIZE:
-            cluster.call("DELETE", f"groups/app-fleet/members/{members.popleft()}?force=true")
+            cluster.call("DELETE", f"groups/app-fleet/members/{members.popleft()}?force=true&assume_dead=true")
         for copy in copies:
             until(lambda: sorted(copy.tell("pick", count=0).result()["members"]) == sorted(members),
                   f"a copy of {copy.driver.name} has {members[-1]}", 300, pause_s=0.2)

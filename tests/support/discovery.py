@@ -6,7 +6,7 @@ from urllib.parse import quote, urlencode
 from tests.support.stream import Stream
 
 Selection = tuple[str, str, str]  # The group, the tag and the version.
-LOAD_FIELDS = "load", "inflight", "capacity", "metrics", "as_of", "expires_in_ms", "calls"
+LOAD_FIELDS = "load", "inflight", "capacity", "metrics", "as_of", "expires_in_ms", "next_grant_in_ms", "calls"
 
 
 def replicated(member: Any) -> Any:

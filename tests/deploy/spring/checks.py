@@ -167,7 +167,7 @@ def check_delayed_jobs(application: Application, node: Node) -> None:
 
 def check_lost_leadership(application: Application, node: Node) -> int:
     lost = int(application.printed(r"granted (\d+)\n"))
-    assert node.request("POST", f"/v1/locks/billing%2Fboss/break?if_token={lost}")[0] == 200
+    assert node.request("POST", f"/v1/locks/billing%2Fboss/break?if_token={lost}&assume_dead=true")[0] == 200
     application.request("/renew")
     application.printed("(WARN.*cannot lead the role boss)")
     return int(application.printed(r"(?s)revoked boss.*granted (\d+)\n"))

@@ -1,6 +1,7 @@
 // links: api lib support
 /* Access control: every operation says what it needs, rules allow what they say, and nobody gets more. */
 #include "coord/access/access.h"
+#include "coord/grant/former.h"
 #include "coord/level.h"
 #include "coord/primitive/backup.h"
 #include "tests/unit/cmocka_all.h"
@@ -548,6 +549,7 @@ static void a_prefix_of_the_backup_rule_neither_allows_nor_delegates_backups(voi
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(each_operation_says_what_it_needs),
         COORD_TEST(all_is_allowed_while_it_is_off),

@@ -2,6 +2,7 @@
 /* Rights over time: waits, on_expire actions, schedules and dead-letter queues after a revocation, the
  * rotation of access tokens, and the replacement of admin tokens. */
 #include "coord/access/access_admins.h"
+#include "coord/grant/former.h"
 #include "coord/grant/offer.h"
 #include "coord/lease/lease.h"
 #include "tests/unit/access/access_world.h"
@@ -555,6 +556,7 @@ static void a_dead_letter_queue_of_level_4_keeps_receiving(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(every_kind_of_wait_is_checked_again),
         COORD_TEST(a_wait_for_several_locks_needs_all_of_them),

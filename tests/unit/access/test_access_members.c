@@ -1,5 +1,6 @@
 // links: api lib support
 /* A group member that has lost its rights keeps what it holds, but receives neither leadership nor shards. */
+#include "coord/grant/former.h"
 #include "tests/unit/access/access_world.h"
 
 #define MEMBER "{'path':'/groups/g','may':['use']}"
@@ -120,6 +121,7 @@ static void a_member_of_level_4_is_not_checked(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(a_revoked_member_is_skipped),
         COORD_TEST(a_group_recovers_when_rights_return),

@@ -1,6 +1,7 @@
 // links: api lib support
 /* Issuers in the state machine: which JWTs they accept, who may change them, and when a JWT's rights end. */
 #include "tests/unit/cmocka_all.h"
+#include "coord/grant/former.h"
 #include "tests/unit/access/jwt_world.h"
 
 #define EVERYONE(policy) BINDING("{'sub':'*'}", policy)
@@ -341,6 +342,7 @@ static void a_proof_is_not_valid_for_another_key_or_binding_with_the_same_id(voi
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(each_refusal_names_its_cause),
         COORD_TEST(a_jwt_without_a_key_id_costs_at_most_four_checks),

@@ -2,6 +2,7 @@
 /* Elections within transactions and under Idempotency-Keys: an entry elects a leader once, nothing waits, and
  * what is refused leaves no trace. The first command of a world is entry 8. */
 #include "tests/unit/coord_world.h"
+#include "coord/grant/former.h"
 #include "tests/unit/cmocka_all.h"
 
 #define DO(name, json) coord_world_do(world, name, json)
@@ -79,7 +80,7 @@ static void nothing_waits(void **state)
     /* Whose lease waits already is told its place. */
     refused(world,
             THEN("{\"op\":\"election.campaign\",\"name\":\"db\",\"candidate\":\"n2\",\"lease\":\"L900000\"}"),
-            "\"position\":1,\"ended\":null}");
+            "\"position\":1,\"ended\":null,\"next_grant_in_ms\":null}");
 }
 
 static void one_entry_elects_one_leader_of_an_election(void **state)
@@ -202,6 +203,7 @@ static void a_renewal_that_came_too_late(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(a_leader_is_elected_with_all_that_it_needs),
         COORD_TEST(a_token_is_a_condition),

@@ -1,6 +1,7 @@
 // links: api lib support
 /* Campaigns that wait: fences, limits, and waits that began at level 1. */
 #include "coord/level.h"
+#include "coord/grant/former.h"
 #include "coord/primitive/election/election.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/lease/lease_test.h"
@@ -179,6 +180,7 @@ static void a_wait_of_level_1_is_granted_and_told(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(who_was_fenced_off_is_not_elected),
         COORD_TEST(who_has_its_fence_still_is),

@@ -2,6 +2,7 @@
 /* The stack that an entry needs does not depend on the number of objects or waiters that it affects. Each
  * test builds a long line or chain, and applies the entry that sets it off on a thread with a small stack. */
 #include "coord/lease/lease.h"
+#include "coord/grant/former.h"
 #include "coord/grant/wait.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
@@ -205,6 +206,7 @@ static void on_expire_does_not_start_a_chain(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         TEST(a_session_ends_with_long_lines_of_every_kind),
         TEST(a_lock_passes_through_a_line_of_readers),

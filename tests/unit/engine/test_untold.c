@@ -30,7 +30,7 @@ struct lost {
 };
 
 static void note_undo(struct coord_world *world, struct lost *lost, const struct operation *operation,
-                      const struct record *shape, const void *data)
+                      const void *data)
 {
     if (!grant_has_undo(operation)) return;
     struct operation_item undo = grant_undo(&world->arena, operation, data, world->index);
@@ -50,13 +50,12 @@ static void do_untold(struct coord_world *world, struct lost *lost, const char *
     const struct answer *answer = apply.answers.first;
     while (answer->to_index != world->index) answer = answer->link.next;
     assert_true(outcome_facts(answer->outcome)->status < 300);
-    note_undo(world, lost, operation, answer->shape, answer->data);
+    note_undo(world, lost, operation, answer->data);
     const struct field *field = record_field(answer->shape, SLICE("results"));
     if (field) {
         memcpy(&results, (const char *)answer->data + field->offset, sizeof results);
         const struct operation_result *each = results.items;
-        for (size_t i = 0; i < results.count; i++)
-            note_undo(world, lost, each[i].operation, each[i].shape, each[i].data);
+        for (size_t i = 0; i < results.count; i++) note_undo(world, lost, each[i].operation, each[i].data);
     }
     coord_check(world->rows, &world->arena);
     arena_reset(&world->arena);

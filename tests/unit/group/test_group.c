@@ -1,6 +1,7 @@
 // links: api lib support
 /* Groups where a script is too long-winded: many members, what leaders observe, transactions, bounds. */
 #include "coord/primitive/group/rows/broadcast_row.h"
+#include "coord/grant/former.h"
 #include "coord/primitive/group/rows/group_past.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
@@ -438,6 +439,7 @@ static void large_groups_are_deleted_when_small(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(who_the_guard_keeps_is_not_forgotten),
         COORD_TEST(few_at_a_time_are_no_mass),

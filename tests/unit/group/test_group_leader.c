@@ -3,6 +3,7 @@
  * is over. */
 #include "coord/primitive/group/contract/group_events.h"
 #include "coord/budget.h"
+#include "coord/grant/former.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
 
@@ -399,6 +400,7 @@ static void nobody_leads_while_the_last_lease_is_ending(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(whose_lease_ends_in_the_same_entry_does_not_lead),
         COORD_TEST(the_order_of_the_ends_does_not_matter),

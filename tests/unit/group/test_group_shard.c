@@ -2,6 +2,7 @@
 /* Whose shards are: after failures and returns, among members that come and go; when they move, and when not.
  */
 #include "tests/unit/cmocka_all.h"
+#include "coord/grant/former.h"
 #include "tests/unit/group/group_world.h"
 
 enum { SECOND_MS = 1000 };
@@ -471,6 +472,7 @@ static void a_shard_given_in_the_entry_that_takes_the_place_waits_for_the_next(v
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(who_comes_back_in_time_has_its_shards_again),
         COORD_TEST(who_does_not_loses_them_and_gets_its_share_when_it_is_steady),

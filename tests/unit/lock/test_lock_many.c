@@ -1,6 +1,7 @@
 // links: lib support
 /* Locks in numbers: many grants in one entry, and the forgetting of idle locks. */
 #include "coord/event.h"
+#include "coord/grant/former.h"
 #include "coord/primitive/lock/lock.h"
 #include "tests/support/short_history.h"
 #include "tests/unit/bare_world.h"
@@ -108,6 +109,7 @@ static void a_lock_that_is_waited_for_with_a_new_one_is_not_forgotten(void **sta
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         TEST(an_entry_grants_a_bounded_number_and_defers_the_rest),
         TEST(idle_locks_are_forgotten_but_never_one_in_use),

@@ -4,6 +4,7 @@
  * answers say of who holds what never lets two exclude each other at once; nobody waits in a circle, and who
  * is refused for that would have waited for ever. */
 #include "coord/coord.h"
+#include "coord/grant/former.h"
 #include "coord/primitive/lock/contract/lock_results.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/grant/wait.h"
@@ -466,6 +467,7 @@ static void no_promise_is_broken_in_any_order(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {cmocka_unit_test(no_promise_is_broken_in_any_order)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

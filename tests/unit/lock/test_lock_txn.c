@@ -2,6 +2,7 @@
 /* Locks within transactions: a lock is granted once an entry, nothing waits, and what is refused leaves no
  * trace. */
 #include "coord/event.h"
+#include "coord/grant/former.h"
 #include "coord/primitive/lock/rows/lock_row.h"
 #include "coord/txn/txn.h"
 #include "tests/unit/bare_world.h"
@@ -180,6 +181,7 @@ static void several_at_once_within_a_transaction(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         TEST(several_locks_are_taken_and_given_back_as_one),
         TEST(a_held_lock_refuses_the_whole),

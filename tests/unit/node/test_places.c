@@ -109,7 +109,7 @@ static void a_grant_during_the_absence_is_replayed_through_the_log(void **state)
 {
     (void)state;
     assert_true(places_keep(node));
-    submit(new_call("lock.break", "name=l", ""));
+    submit(new_call("lock.break", "name=l assume_dead=true", ""));
     struct call *retry = acquire("first");
     assert_false(places_resume(node, retry));
     assert_true(submit(retry)->response.replayed);

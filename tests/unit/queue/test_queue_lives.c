@@ -4,6 +4,7 @@
  * and what became of each task is compared with what may become of it. At the end all works again: nothing
  * stays but what is held for the sake of a task that failed. */
 #include "tests/unit/lease/lease_test.h"
+#include "coord/grant/former.h"
 #include "tests/unit/queue/queue_world.h"
 
 #include <stdlib.h>
@@ -354,6 +355,7 @@ static void tasks_live_as_they_may(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {cmocka_unit_test(tasks_live_as_they_may)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

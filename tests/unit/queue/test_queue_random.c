@@ -5,6 +5,7 @@
  * token of a task only rises. At the end all is worked off, and nothing is left over. Every other life is one
  * at level 1. */
 #include "coord/level.h"
+#include "coord/grant/former.h"
 #include "coord/grant/offer.h"
 #include "coord/primitive/queue/contract/queue_events.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
@@ -600,6 +601,7 @@ static void nothing_goes_wrong(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {cmocka_unit_test(nothing_goes_wrong)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 // links: api lib support
 /* Tasks that are asked to stop: when they are over, and what is asked for under their key meanwhile. */
 #include "coord/level.h"
+#include "coord/grant/former.h"
 #include "tests/unit/queue/queue_world.h"
 
 #define Q "'queue':'q'"
@@ -148,6 +149,7 @@ static void what_was_stopping_when_the_level_rose_gives_its_key_up(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* These cases are about what follows the end of a grant. */
     const struct CMUnitTest tests[] = {
         COORD_TEST(what_is_asked_for_under_its_key_is_another_task),
         COORD_TEST(it_may_be_rejected_by_no_key_of_it),

@@ -104,6 +104,7 @@ const void *member_view_unreported(const struct group *group, const struct membe
     *view = view_member(group, member);
     view->expires_in_ms = member->lease ? member->ttl_ms : RECORD_UNKNOWN;
     view->calls = &no_calls;
+    view->member.former_wait = 0;
     return view;
 }
 
