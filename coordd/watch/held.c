@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 
 bool held_prepare(struct call *call)
 {
@@ -30,12 +30,15 @@ struct held *held_new(struct call *call)
     struct held *held = memory_new(sizeof *held);
     const struct watch_request *request = call->work.hold;
     struct watch_scope *scope = &held->request.scopes[0];
-    held->undo = operation_by_name(slice_text(request->first->undo));
-    const void *args = undo_args(&call->arena, held->undo, call->response.shape, call->response.result, 0);
-    held->undo_args = record_copy(held->undo->args, args, &held->arena, NULL, NULL);
-    held->token = record_number(call->response.shape, call->response.result, "token");
+    const struct grant_kind *kind = request->first->grant;
+    const void *result = call->response.result;
+    struct operation_item undo = grant_undo(&call->arena, request->first, result, 0);
+    held->kind = kind;
+    held->undo = undo.operation;
+    held->undo_args = record_copy(held->undo->args, undo.args, &held->arena, NULL, NULL);
+    held->token = grant_number(result, kind->token);
     held->arrived_ms = call->work.arrived_ms;
-    uint64_t left_ms = record_number(call->response.shape, call->response.result, "max_hold_left_ms");
+    uint64_t left_ms = grant_number(result, kind->max_hold_left_ms);
     held->max_hold_until_ms = left_ms ? call->work.ttls_from_ms + left_ms : UINT64_MAX;
     held->request.scope_count = 1;
     *scope = (struct watch_scope){.path = arena_copy(&held->arena, request->scopes[0].path)};
@@ -46,6 +49,16 @@ struct held *held_new(struct call *call)
     held->request.ends = (struct list){ends, request->ends.count};
     held->request.types = (struct list){types, request->types.count};
     return held;
+}
+
+struct held *held_dropped(const struct held *held)
+{
+    struct held *copy = memory_new(sizeof *copy);
+    char *args = record_copy(held->undo->args, held->undo_args, &copy->arena, NULL, NULL);
+    *(bool *)(args + held->kind->dropped - 1) = true;
+    copy->undo = held->undo;
+    copy->undo_args = args;
+    return copy;
 }
 
 void held_free(struct held *held)

@@ -2,7 +2,7 @@
 /* Grants of locks and elections whose client was never told of them: what others were told of stays, and
  * nothing is kept for nobody. */
 #include "coord/level.h"
-#include "coord/offer.h"
+#include "coord/grant/offer.h"
 #include "coord/primitive/lock/lock.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
@@ -30,14 +30,13 @@ struct lost {
 };
 
 static void note_undo(struct coord_world *world, struct lost *lost, const struct operation *operation,
-                      const struct record *shape, const void *data)
+                      const void *data)
 {
-    const struct operation *undo = operation->undo ? operation_by_name(slice_text(operation->undo)) : NULL;
-    if (!undo) return;
-    void *args = undo_args(&world->arena, undo, shape, data, world->index);
+    if (!grant_has_undo(operation)) return;
+    struct operation_item undo = grant_undo(&world->arena, operation, data, world->index);
     assert_true(lost->count < MOST);
-    lost->undos[lost->count] = undo;
-    lost->args[lost->count++] = record_copy(undo->args, args, &lost->arena, NULL, NULL);
+    lost->undos[lost->count] = undo.operation;
+    lost->args[lost->count++] = record_copy(undo.operation->args, undo.args, &lost->arena, NULL, NULL);
 }
 
 static void do_untold(struct coord_world *world, struct lost *lost, const char *name, const char *json)
@@ -51,13 +50,12 @@ static void do_untold(struct coord_world *world, struct lost *lost, const char *
     const struct answer *answer = apply.answers.first;
     while (answer->to_index != world->index) answer = answer->link.next;
     assert_true(outcome_facts(answer->outcome)->status < 300);
-    note_undo(world, lost, operation, answer->shape, answer->data);
+    note_undo(world, lost, operation, answer->data);
     const struct field *field = record_field(answer->shape, SLICE("results"));
     if (field) {
         memcpy(&results, (const char *)answer->data + field->offset, sizeof results);
         const struct operation_result *each = results.items;
-        for (size_t i = 0; i < results.count; i++)
-            note_undo(world, lost, each[i].operation, each[i].shape, each[i].data);
+        for (size_t i = 0; i < results.count; i++) note_undo(world, lost, each[i].operation, each[i].data);
     }
     coord_check(world->rows, &world->arena);
     arena_reset(&world->arena);

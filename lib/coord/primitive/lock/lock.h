@@ -23,6 +23,7 @@
  *    most once, and further grants are deferred to later entries.
  * 2. The holders are compatible: there is one exclusive holder, or all are shared, or the sum of their
  *    permits (`used`) is at most `limit`.
+ *    Former holders count like holders.
  * 3. Only a transfer or a takeover grants a lock out of queue order. The first waiter is incompatible with
  *    the holders, unless its grant is deferred.
  * 4. Leases do not wait for each other in a cycle, within the search limits of lock_deadlock.c.
@@ -32,16 +33,20 @@
 #ifndef COORDD_COORD_PRIMITIVE_LOCK_H
 #define COORDD_COORD_PRIMITIVE_LOCK_H
 
+#include "coord/grant/former.h"
 #include "coord/lease/lease.h"
 #include "coord/primitive/lock/contract/lock_attributes.h"
 #include "coord/object/object.h"
-#include "coord/object/waiters.h"
-#include "coord/grant_delivery.h"
+#include "coord/grant/waiters.h"
+#include "coord/grant/grant_delivery.h"
 
 enum {
     LOCK_CODE = 3,
-    LOCK_ACQUIRE_CODE = 40, /* The codes of the operations whose waiters get a grant later. */
+    LOCK_ACQUIRE_CODE = 40, /* The codes of the operations that lower layers refer to. */
+    LOCK_RELEASE_CODE = 41,
+    LOCK_CHECK_CODE = 45,
     LOCK_ACQUIRE_MANY_CODE = 48,
+    LOCK_RELEASE_MANY_CODE = 49,
     LOCK_HISTORY = 8,
     LOCK_FORMER_MAX = 16, /* The most earlier tokens that stay valid after upgrades. */
     LOCK_WAITERS_MAX = 10000,
@@ -80,6 +85,8 @@ struct lock_row {
     bool deferred;     /* A grant has been deferred to a later entry. */
     uint64_t yield_ms; /* When the holders were asked to yield the lock, or 0 if they were not. */
     struct slice yield_owner, yield_reason;
+    /* The former holders (grant/former.h): their number, their permits and the mode that they share. */
+    uint64_t formers, former_permits, former_mode;
     struct slice history; /* The most recent holds, encoded. lock_history decodes them. */
 };
 
@@ -148,6 +155,11 @@ struct lock {
     bool exists;  /* The lock has a row. */
     bool changed; /* The row must be saved. */
 };
+
+static inline struct former_object lock_formers(const struct lock *lock)
+{
+    return (struct former_object){.primitive = LOCK_CODE, .name = lock->name};
+}
 
 extern const struct primitive lock_primitive;
 

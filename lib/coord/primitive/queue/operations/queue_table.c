@@ -30,6 +30,18 @@
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_PUT, OP_GET, OP_LIST, OP_DELETE, OP_ENQUEUE, OP_ENQUEUE_MANY, OP_CLAIM, OP_CLAIM_ANY };
 
+static bool claim_starts_lease(const void *arguments)
+{
+    const struct claim_ask *args = arguments;
+    return !args->lease;
+}
+
+static bool next_starts_lease(const void *arguments)
+{
+    const struct queue_next_args *args = arguments;
+    return args->claim && !args->claim->lease;
+}
+
 static const struct tool enqueue_tool = {
     .arguments = "queue payload priority delay key",
     .description = "Adds a task to a queue, for any agent to claim. The queue is created on first use. "
@@ -214,8 +226,9 @@ static const struct operation operations[] = {
                   .args = &queue_claim_record,
                   .result = &queue_claimed_record,
                   .apply = queue_claim,
+                  .starts_lease = claim_starts_lease,
                   .touches = queue_claim_touches,
-                  .undo = "queue.unclaim",
+                  .grant = &queue_grant_kind,
                   .plain = "tasks: id token payload",
                   .about = "Claims tasks for a worker, optionally waiting until one is available.",
                   .description =
@@ -238,8 +251,9 @@ static const struct operation operations[] = {
          .args = &queue_claim_any_record,
          .result = &queue_claimed_record,
          .apply = queue_claim_any,
+         .starts_lease = claim_starts_lease,
          .touches = queue_claim_touches,
-         .undo = "queue.unclaim",
+         .grant = &queue_grant_kind,
          .plain = "tasks: queue id token payload",
          .about = "Claims tasks from one of several queues, optionally waiting until one is available.",
          .description = "It works like `queue.claim`. All tasks of a response come from the same queue, so "
@@ -259,15 +273,16 @@ static const struct operation operations[] = {
      .args = &queue_next_record,
      .result = &queue_next_result_record,
      .apply = queue_next,
+     .starts_lease = next_starts_lease,
      .touches = queue_next_touches,
-     .undo = "queue.unclaim",
+     .grant = &queue_grant_kind,
      .plain = "tasks: id token payload",
      .about = "Completes or fails tasks and claims new ones in one request.",
      .description = "Each finished task has its own `code` in the response, so check them even "
                     "if the status is 200. If the request itself fails, for example because the "
                     "lease in `claim` has expired, no task is finished.",
      .outcomes = "ok senseless lease_not_found lease_over"},
-    {.code = 148,
+    {.code = QUEUE_UNCLAIM_CODE,
      .name = "queue.unclaim",
      .may = MAY_USE,
      .on = "/queues/{queue}",
@@ -564,6 +579,8 @@ const struct primitive queue_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = queue_lease_ended,
+    .former_ended = queue_former_ended,
+    .fences = queue_fences,
     .is_orphan = queue_is_orphan,
     .may_end_after_actions = true,
     .wait_ended = queue_wait_ended,
@@ -571,8 +588,6 @@ const struct primitive queue_primitive = {
     .path = queue_tag_path,
     .is_wait = is_wait,
     .yield = queue_yield,
-    .grant_is_lost = queue_claim_is_over,
-    .without_grant = queue_finished_only,
     .events = queue_events,
     .event_count = QUEUE_EVENTS,
     .event_read = queue_event_read,
