@@ -233,7 +233,7 @@ static void what_is_no_fence(void **state)
         says(TRY(set, .fence = slice_text(bad[i])), "Coord-Fence", "must be LOCK:TOKEN");
     /* one lock of an odd name, not two */
     assert_true(slice_is(TRY(set, .fence = SLICE("a:1,b:2")).guard->fence_lock, "a:1,b"));
-    char name[300];
+    char name[FENCE_MAX + 4];
     memset(name, 'n', sizeof name);
     memcpy(name + 255, ":1", 2);
     assert_int_equal(TRY(set, .fence = slice_of(name, 257)).guard->fence_lock.size, 255);
