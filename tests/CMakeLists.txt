@@ -13,7 +13,8 @@ target_link_options(support INTERFACE ${assert_loaded_once})
 file(GLOB fake_sources CONFIGURE_DEPENDS unit/node/fake/*.c)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${fake_sources})
 add_library(node_fake OBJECT ${fake_sources})
-target_link_libraries(node_fake PUBLIC daemon PkgConfig::CMOCKA)
+# CMake omits the libraries of lib if a program reaches it both through "support" and through a link group.
+target_link_libraries(node_fake PUBLIC daemon PkgConfig::CMOCKA PkgConfig::SODIUM ${UNISTRING_LIBRARY})
 # The rows in memory of "support" take precedence over those of storage.
 target_link_options(node_fake INTERFACE -Wl,--allow-multiple-definition)
 foreach(source ${fake_sources})
