@@ -81,7 +81,7 @@ void cli_export(struct cli_args *args);
 void cli_export_cluster(const struct cli_args *args);
 /* Appends the given options to a request target as query parameters, except those that are client_only. */
 void cli_parameters(const struct cli_args *args, struct buffer *target);
-/* Returns --fence LOCK:TOKEN encoded for the Coord-Fence header, or NULL if the option is absent. */
+/* Returns --fence NAME:TOKEN encoded for the Coord-Fence header, or NULL if the option is absent. */
 const char *cli_fence(const struct cli_args *args, struct buffer *fence);
 /* Returns a new descriptor for a file, or for standard input if `*file` is "-" or NULL, and sets `*file` to
  * its name for messages. Prints an error and returns -1 on failure. */
@@ -95,8 +95,10 @@ void cli_value(const struct buffer *value);
 /* The --fence option of the commands that write. */
 #define CLI_FENCE_OPTION                                                                                     \
     {                                                                                                        \
-        "fence", "LOCK:TOKEN",                                                                               \
-            "Only if TOKEN is a current fencing token of LOCK, e.g. deploy:$COORD_FENCING_TOKEN", true       \
+        "fence", "NAME:TOKEN",                                                                               \
+            "Only if TOKEN is a current fencing token of NAME, e.g. deploy:$COORD_FENCING_TOKEN. NAME is a " \
+            "lock, election/NAME, once/NAME, task/QUEUE/ID, member/GROUP/ID or shard/GROUP/NUMBER",          \
+            true                                                                                             \
     }
 
 /* Prints one line to standard error, prefixed with the name of the command. */
