@@ -1,5 +1,6 @@
 """A wrapper stops its command before a known end, and lets the next holder start only when the command has stopped."""
 
+import re
 import subprocess
 import time
 from pathlib import Path
@@ -50,6 +51,14 @@ def test_the_next_grant_follows_when_the_command_has_stopped(node: Node, client:
         (tmp_path / "go").touch()
         code, _, said = ended(process)
         assert code == (0 if wrapper.startswith("work") else 120) and follows(node), said
+
+
+@pytest.mark.parametrize("wrapper, request_path", [("lock", "locks/job/acquire?"), ("elect", "elections/job/campaign?candidate=old&"),
+                                                   ("once", "once/job/begin?")])
+def test_a_wrapper_explains_the_wait_for_a_former_holder(node: Node, client: Start, wrapper: str, request_path: str) -> None:
+    node.request("DELETE", f"/v1/leases/{post(node, f'/v1/{request_path}ttl=1h')['lease']}?assume_dead=false")
+    code, _, said = ended(client(wrapper, "job", "--wait=0s", "--", "true"))
+    assert code == 124 and re.search(r"job, whose former holder may still be working for up to \d+m( \d+s)?\n$", said), said
 
 
 def test_a_takeover_applies_only_to_the_first_join(node: Node, client: Start, tmp_path: Path) -> None:

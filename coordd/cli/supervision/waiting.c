@@ -1,5 +1,6 @@
 #include "coordd/cli/supervision/waiting.h"
 
+#include "base/units.h"
 #include "coordd/cli/http/crowd.h"
 #include "coordd/cli/supervision/nesting.h"
 #include "coordd/cli/supervision/pipe.h"
@@ -143,10 +144,14 @@ static const char *holder_in(const struct waiting *waiting, const struct respons
 void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response)
 {
     const char *holder = holder_in(waiting, response);
+    uint64_t former_ms = response_number(response, "next_grant_in_ms");
     struct buffer text = {0};
     if (holder) buffer_printf(&text, ", which is held by %s", *holder ? holder : "another client");
-    /* The title adds nothing to the holder's name. A holder with the same name as this client causes a detail. */
-    if (!holder || strcmp(response->reason, response_string(response, "title")) != 0) {
+    if (!holder && former_ms) {
+        buffer_printf(&text, ", whose former holder may still be working for up to %s",
+                      units_duration(former_ms).text);
+    } else if (!holder || strcmp(response->reason, response_string(response, "title")) != 0) {
+        /* The title adds nothing to the holder's name. A holder with the same name as this client causes a detail. */
         buffer_add_text(&text, holder ? "; " : ": ");
         wording_with_options(waiting->args, response, &text);
     }
@@ -322,7 +327,8 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
         if (probe && response->status == 423 && boot_ms() < end_ms) {
             if (nested) waiting->deadlock_check_ms = boot_ms();
             if (is_deadlocked(waiting)) return EXIT_FAILED;
-            if (holder_in(waiting, response)) waiting_report(waiting, "waiting for", response);
+            if (holder_in(waiting, response) || response_number(response, "next_grant_in_ms"))
+                waiting_report(waiting, "waiting for", response);
         }
         if (!probe && boot_ms() >= end_ms) return EXIT_TIMEOUT;
         probe = probe && response->status != 423 && boot_ms() < end_ms;
