@@ -44,6 +44,17 @@ export async function theNextGrantWaitsForTheFormerHolderByDefault(t) {
   }
 }
 
+export async function groupsAndRunsShowTheWaitForAFormerHolder(t) {
+  await t.api("PUT", "groups/replaced?leader=true");
+  for (const address of ["old:1", "new:1"]) await t.api("PUT", "groups/replaced/members/a", { address, ttl: "5m" });
+  const page = await t.open("groups/replaced");
+  await see(page, ".facts", "Waiting for the former holder");
+  const { lease } = await t.api("POST", "once/taken-away/begin?ttl=1h");
+  await t.api("DELETE", `leases/${lease}?assume_dead=false`);
+  await t.visit(page, "more/once");
+  await see(page, "tr", "taken-away", "revoking");
+}
+
 export async function aKeyEditDoesNotOverwriteAnotherWrite(t) {
   const { lease } = await t.api("POST", "leases?ttl=1h");
   await t.api("PUT", `kv/edit/me?lease=${lease}`, "one");

@@ -5,6 +5,7 @@ import { action, destructiveAction, ifUnchanged } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, plural, time } from "../format.js";
 import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
+import { waitFact } from "../next_grant.js";
 import { lacks, may } from "../rights.js";
 import { href, route } from "../route.js";
 import { editSettings } from "../settings.js";
@@ -161,6 +162,7 @@ const details = (group) => [
     Ejected: count(group.ejected, "warn"),
     Left: count(group.left),
     Leader: name(group.leader),
+    ...waitFact(group),
   }),
   membersPanel(group.group),
   group.config.shards > 0 && shardsPanel(group.group),

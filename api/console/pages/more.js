@@ -93,7 +93,7 @@ const KINDS = {
     label: "Once",
     example: { method: "POST", path: "once/migration-42/begin", query: { owner: "me" } },
     columns: [
-      ["State", 110, (once) => badge(once.state, once.state === "open" ? "" : undefined)],
+      ["State", 110, (once) => (once.next_grant_in_ms ? badge("revoking") : badge(once.state, once.state === "open" ? "" : undefined))],
       ["Owner", 0, (once) => name(once.owner)],
       ["Started", 130, (once) => time(once.since)],
       ["Reopens", 130, (once) => time(once.reopens)],
