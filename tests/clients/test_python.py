@@ -211,6 +211,13 @@ def test_invalid_arguments_are_rejected_before_any_request(node, mistake):
         assert not relay.requests
 
 
+def test_a_member_is_no_fence_but_its_current_membership_is(node):
+    with coordd.Client(node.url) as c, c.member("fences", "a", ttl=300) as member:
+        with pytest.raises(TypeError, match="member.current"):
+            c.put("by-member", "x", fence=member)
+        c.put("by-member", "x", fence=member.current)
+
+
 @pytest.mark.parametrize("data", [
     b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",
     b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2;x=y\r\nhe\r\n3\r\nllo\r\n0\r\nTrailer: x\r\n\r\n"])
