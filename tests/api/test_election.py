@@ -114,7 +114,7 @@ def test_409_only_the_leader_may(client, name):
     for what, more in (("proclaim", "&value=1"), ("transfer", "&to=x"), ("renew", "")):
         refused = problem(act(client, name, what, old, more), 409, "not_leader")
         assert set(refused["leader"]) == LEADER
-        assert (refused["leader"]["candidate"], refused["leader"]["token"], refused["token"]) == ("new", None, None)
+        assert (refused["leader"]["candidate"], refused["leader"]["token"], refused["token"]) == ("new", new, None)
     assert look(client, name)["leader"]["value"] == "here"
 
 
@@ -172,7 +172,7 @@ def test_423_somebody_else_leads(client, name):
     term = campaign(client, name, "candidate=x&value=here")
     held = problem(client.request("POST", f"/v1/elections/{name}/campaign?candidate=y"), 423, "election_held")
     assert HELD <= set(held) and held["leader"]["value"] == "here"
-    assert (held["leader"]["token"], held["candidates"], held["position"]) == (None, 0, None)
+    assert (held["leader"]["token"], held["candidates"], held["position"]) == (term["token"], 0, None)
 
 
 def test_an_operator_breaks_a_term(client, name):

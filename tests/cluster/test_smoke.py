@@ -12,7 +12,7 @@ def test_the_cluster_survives_the_death_of_its_leader(cluster):
     def check_state(node):
         assert holds(cluster, node, "kept", token), f"{node} lost the lock"
         status, _, answer = cluster[node].request("POST", "/v1/locks/kept/acquire?owner=rival")
-        assert status == 423 and answer["holder"]["token"] is None, (node, answer)
+        assert status == 423 and (answer["token"], answer["holder"]["token"]) == (None, token), (node, answer)
         assert cluster[node].request("GET", "/v1/kv/greeting")[::2] == (200, "hello"), node
         assert cluster[node].request("GET", f"/v1/queues/jobs/tasks/{task['id']}")[2]["state"] == "ready", node
 

@@ -25,9 +25,12 @@ static unsigned level;
 
 /* --- tables --- */
 
+/* A record whose fields all belong to later levels does not exist yet. */
 static const char *name_of(const struct record *record)
 {
-    return record ? record->name : "-";
+    size_t later = 0;
+    while (record && later < record->field_count && record->fields[later].level > level) later++;
+    return !record || (later && later == record->field_count) ? "-" : record->name;
 }
 
 static void print_field(const struct field *field)

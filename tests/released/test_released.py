@@ -43,6 +43,8 @@ def lost(old, new, where=""):
     is_limit = where.endswith(("/maximum", "/maxLength", "/maxItems"))
     if is_limit and re.search("/(parameters|requestBod|op\\.)", where) and new > old:
         return []  # An argument accepts more than before.
+    if where.endswith("/x-body") and (old, new) == ("empty", "arguments"):
+        return []  # The operation has got its first option.
     return [] if old == new else [f"{where}: {old!r} became {new!r}"]
 
 
