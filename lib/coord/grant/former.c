@@ -13,7 +13,7 @@ enum assume_dead former_default = ASSUME_ALIVE;
 static const struct field row_fields[] = {
     FIELD(1, LEASE, former, lease, "lease"),      FIELD(2, LEASE, former, max_hold_timer, "max_hold_timer"),
     FIELD(3, LEASE, former, timer, "timer"),      FIELD(4, LEASE, former, wait, "wait"),
-    FIELD(5, UINT, former, until_ms, "until_ms"), FIELD(6, UINT, former, count, "count"),
+    FIELD(5, UINT, former, until_ms, "until_ms"), FIELD(6, BOOL, former, is_nested, "is_nested"),
     FIELD(7, TEXT, former, owner, "owner"),       FIELD(8, TEXT, former, by, "by"),
     FIELD(9, BYTES, former, note, "note"),
 };
@@ -63,7 +63,7 @@ static void parse_tag(struct apply *apply, struct slice tag, struct former *form
     CHECK(take_u64be(&rest, &former->token));
 }
 
-static void put(struct apply *apply, const struct former *former)
+void former_store(struct apply *apply, const struct former *former)
 {
     struct key key = row_key(former->object, former->token);
     row_put(apply, key_slice(&key), &row_record, former);
@@ -92,6 +92,15 @@ bool former_next(struct apply *apply, struct former_object object, struct key *f
     if (!row_next(apply, from, first.size, &key, &row_record, former)) return false;
     parse_tag(apply, slice_skip(key, 1), former);
     budget_move(apply, MOVED_INSPECTED);
+    return true;
+}
+
+bool former_first(struct apply *apply, struct former_object object, struct former *former)
+{
+    struct key from = object_key(object);
+    struct slice key;
+    if (!row_next(apply, &from, from.size, &key, &row_record, former)) return false;
+    parse_tag(apply, slice_skip(key, 1), former);
     return true;
 }
 
@@ -164,7 +173,7 @@ bool former_add(struct apply *apply, struct former *former, struct slice grant_t
     } else {
         former->max_hold_timer = 0;
     }
-    put(apply, former);
+    former_store(apply, former);
     return true;
 }
 
@@ -187,12 +196,8 @@ bool former_is_own(struct apply *apply, const struct former *former)
 bool former_reports_stop(struct apply *apply, struct former_object object, uint64_t token,
                          struct former *former)
 {
-    if (!former_get(apply, object, token, former) || !former_is_own(apply, former)) return false;
-    if (former->count) {
-        former->count--;
-        put(apply, former);
+    if (!former_get(apply, object, token, former) || former->is_nested || !former_is_own(apply, former))
         return false;
-    }
     former_remove(apply, former);
     return true;
 }
@@ -205,7 +210,7 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, e
     if (reason == END_CLIENT_GONE) {
         CHECK(lease == former.lease && former.timer);
         former.lease = 0;
-        put(apply, &former);
+        former_store(apply, &former);
         return;
     }
     former_remove(apply, &former);

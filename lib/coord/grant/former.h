@@ -51,9 +51,10 @@ struct former {
     struct former_object object;
     uint64_t token;
     uint64_t lease, max_hold_timer; /* The holder's lease, and the timer of max_hold or 0. */
-    uint64_t count;                 /* The reports of a reentrant holder that precede its last one. */
     struct slice owner, by;         /* The holder's label and its identity. */
     struct slice note;              /* What the primitive must remember; see former_note. */
+    /* A reentrant holder sends several reports. Those that are retried cannot be counted, so none ends the wait. */
+    bool is_nested;
     /* former_add sets the rest. `wait` is the lease whose remaining time responses show, and `until_ms` estimates its end. */
     uint64_t timer, wait, until_ms;
 };
@@ -66,6 +67,8 @@ bool former_is_declared_dead(const struct apply *apply, uint64_t assume_dead);
 /* Records the former holder and detaches the grant, whose tag is `grant_tag`, from its lease. Call it before anything
  * else detaches from that lease. Returns false, and does nothing, if the lease has ended. */
 bool former_add(struct apply *apply, struct former *former, struct slice grant_tag);
+/* Stores a former holder whose note has changed. */
+void former_store(struct apply *apply, const struct former *former);
 struct slice former_note(struct apply *apply, const struct record *record, const void *data);
 void former_read_note(struct apply *apply, const struct former *former, const struct record *record,
                       void *data);
@@ -75,13 +78,14 @@ bool former_get(struct apply *apply, struct former_object object, uint64_t token
 bool former_next(struct apply *apply, struct former_object object, struct key *from, struct former *former);
 /* Loads the former holder that an attachment of FORMER_CODE stands for. */
 void former_of_tag(struct apply *apply, struct slice tag, struct former *former);
+bool former_first(struct apply *apply, struct former_object object, struct former *former);
 bool former_exists(struct apply *apply, struct former_object object);
 /* Returns the `wait` that ends last among the object's first former holders, or 0 if it has none. */
 uint64_t former_wait(struct apply *apply, struct former_object object);
 /* Whether the caller may speak for the former holder. */
 bool former_is_own(struct apply *apply, const struct former *former);
 
-/* Call this when a request ends a grant with a token that is no longer current. Returns true if that was the final
+/* Call this when a request ends a grant with a token that is no longer current. Returns true if that was the
  * report of a former holder, which has then been removed. After this function and the next, the primitive continues
  * as in its former_ended hook. */
 bool former_reports_stop(struct apply *apply, struct former_object object, uint64_t token,

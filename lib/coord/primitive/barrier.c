@@ -56,7 +56,7 @@ static const struct field barrier_fields[] = {
     SIMPLE_REVISION(7),
     FIELD(8, LIST, barrier, present, "people", .record = &party_record,
           .about = "Parties that are inside the barrier or waiting to enter."),
-    FIELD(9, LEASE, barrier, lease, "lease",
+    FIELD(9, LEASE, barrier, lease, "lease", .flags = FIELD_OF_HOLDER,
           .about = "Lease that the caller must renew while it is inside. It is set only in a successful "
                    "response to `barrier.enter`."),
     FIELD(10, REMAINING, barrier, expires_in_ms, "expires_in_ms",

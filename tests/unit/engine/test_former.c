@@ -100,6 +100,30 @@ static void a_batch_of_heartbeats_reports_a_member_that_was_replaced_during_its_
     assert_int_equal(((const struct list *)((const char *)answer->data + gone->offset))->count, 1);
 }
 
+static void a_retried_release_does_not_end_the_wait_for_a_reentrant_hold(void **state)
+{
+    struct coord_world *world = *state;
+    unsigned long long lease = create_lease(world), token = world->index + 1;
+    for (int i = 0; i < 2; i++)
+        DO("lock.acquire", "{\"name\":\"a\",\"lease\":\"L%llx\",\"reentrant\":true}", lease);
+    DO("lock.break", "{\"name\":\"a\"}");
+    for (int i = 0; i < 2; i++)
+        coord_world_guarded(world, "inner", NULL, 0, "lock.release",
+                            JSON("{\"name\":\"a\",\"token\":%llu}", token));
+    assert_int_equal(DO("lock.acquire", "{\"name\":\"a\"}"), OUTCOME_LOCK_HELD);
+}
+
+static void a_run_is_a_fence_until_it_is_taken_away(void **state)
+{
+    struct coord_world *world = *state;
+    DO("once.begin", "{\"name\":\"a\"}");
+    unsigned long long token = world->index;
+    assert_int_equal(coord_world_guarded(world, NULL, "once/a", token, "lease.create", "{}"),
+                     OUTCOME_CREATED);
+    DO("lease.revoke", "{\"id\":\"L%llx\",\"assume_dead\":false}", token << LEASE_ENTRY_BITS);
+    assert_int_equal(coord_world_guarded(world, NULL, "once/a", token, "lease.create", "{}"), OUTCOME_FENCED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -107,6 +131,8 @@ int main(void)
         COORD_TEST(the_wait_for_a_hold_stream_outlasts_a_restart_of_its_node),
         COORD_TEST(a_renewal_fails_if_the_term_was_taken_during_its_round),
         COORD_TEST(a_batch_of_heartbeats_reports_a_member_that_was_replaced_during_its_round),
+        COORD_TEST(a_retried_release_does_not_end_the_wait_for_a_reentrant_hold),
+        COORD_TEST(a_run_is_a_fence_until_it_is_taken_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -435,6 +435,7 @@ type ElectionBreakArgs struct {
 	Name       string `json:"name"`
 	Reason     string `json:"reason,omitempty"`
 	AssumeDead *bool  `json:"assume_dead,omitempty"`
+	IfToken    *int64 `json:"if_token,omitempty"`
 }
 
 type ElectionBroken struct {

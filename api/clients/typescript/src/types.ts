@@ -56,7 +56,7 @@ export interface CounterGetArgs { name: string; consistency?: "linearizable" | "
 export interface CounterListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
 export interface CounterList { counters: Array<Counter>; cursor: string | null; revision: number; warning?: string }
 export interface CounterSetArgs { name: string; value: number; ttl?: Duration | undefined }
-export interface ElectionBreakArgs { name: string; reason?: string | undefined; assume_dead?: boolean | undefined }
+export interface ElectionBreakArgs { name: string; reason?: string | undefined; assume_dead?: boolean | undefined; if_token?: number | undefined }
 export interface ElectionBroken { name: string; candidate: string; token: number; next_grant_in_ms: number | null; warning?: string }
 export interface ElectionCampaignArgs { name: string; candidate: string; value?: unknown | undefined; ttl?: Duration | undefined; lease?: string | undefined; priority?: number | undefined; wait?: Duration | undefined; on_conflict?: "takeover" | "reject" | undefined; preempt?: boolean | undefined; max_hold?: Duration | undefined; ask_to_yield?: boolean | undefined; assume_dead?: boolean | undefined }
 export interface ElectionTerm { name: string; token: number; lease: string | null; candidate: string; value: unknown; expires_in_ms: number | null; waited_ms: number; max_hold_left_ms?: number | null; warning?: string }

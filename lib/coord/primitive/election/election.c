@@ -167,7 +167,7 @@ static const struct operation operations[] = {
      .about = "Ends the current leadership term, without the consent of the leader.",
      .description = "The leader can no longer renew or pass a fence. The next candidate is elected when the "
                     "leader resigns or its time has ended, unless `assume_dead` is set.",
-     .outcomes = "ok nobody_leads"},
+     .outcomes = "ok nobody_leads not_leader"},
     {.code = ELECTION_CHECK_CODE,
      .name = "election.check",
      .may = MAY_READ,

@@ -25,7 +25,7 @@ struct campaign_args {
     FIELD(6, UINT, campaign_args, priority, "priority", .max = ELECTION_PRIORITY_MAX,                        \
           .about = "Priority in the queue. Candidates with a higher number are elected first, but displace " \
                    "a leader only with `preempt`."),                                                         \
-        FIELD(7, DURATION, campaign_args, wait_ms, "wait", .max = 600000,                                    \
+        FIELD(7, DURATION, campaign_args, wait_ms, "wait", .max = ELECTION_WAIT_MAX_MS,                      \
               .about = "How long to wait if another candidate leads. With 0, the request fails immediately " \
                        "instead."),                                                                          \
         FIELD(8, CHOICE, campaign_args, on_conflict, "on_conflict", .level = 3,                              \

@@ -234,6 +234,12 @@ void election_explain_preemption(const struct election *election, const struct c
     if (!candidacy->preempts || !leader || candidacy->priority <= leader->priority ||
         !rule_holds(apply, RULE_FORMER_HOLDERS))
         return;
+    if (election_preemption_ms(election) > ELECTION_WAIT_MAX_MS) {
+        apply->answers.last->detail =
+            SLICE("preempt did not end the term, because the leader's TTL exceeds the longest wait; use "
+                  "ask_to_yield or election.break, or set assume_dead=true if the leader has stopped");
+        return;
+    }
     apply->answers.last->detail =
         arena_printf(apply->arena,
                      "preempt did not end the term, because it needs the first place in the queue and time "

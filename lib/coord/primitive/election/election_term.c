@@ -295,7 +295,7 @@ void election_transfer(struct apply *apply, const void *arguments)
 
 struct break_args {
     struct slice name, reason;
-    uint64_t assume_dead;
+    uint64_t assume_dead, if_token;
 };
 static const struct field break_fields[] = {
     FIELD(1, NAME, break_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
@@ -305,6 +305,8 @@ static const struct field break_fields[] = {
     ASSUME_DEAD_FIELD(3, break_args,
                       "Whether the leader or former leader has stopped, so that the next candidate does not "
                       "wait for it (default: false)."),
+    FIELD(4, UINT, break_args, if_token, "if_token", .level = FORMER_LEVEL, .min = 1,
+          .about = "Break only if this is still the token of the latest term."),
 };
 const struct record election_break_record = RECORD("election_break", break_args, break_fields);
 
@@ -328,6 +330,10 @@ void election_break(struct apply *apply, const void *arguments)
     const struct term *leader = election.row.leader;
     if (!leader && !election.row.former_wait) {
         election_refuse(&election, OUTCOME_NOBODY_LEADS, 0);
+        return;
+    }
+    if (args->if_token && args->if_token != election.row.token) {
+        election_refuse(&election, OUTCOME_NOT_LEADER, 0);
         return;
     }
     bool waits = former_must_wait(apply, args->assume_dead);

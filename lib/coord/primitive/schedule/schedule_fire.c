@@ -8,6 +8,7 @@
 #include "coord/primitive/queue/rows/task_body.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/task_add.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_overdue.h"
 #include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/primitive/schedule/schedule.h"
@@ -30,6 +31,24 @@ static bool is_its_own(struct schedule *schedule, uint64_t id)
     return slice_equal(body.origin, origin_of(schedule));
 }
 
+/* Whether a task that has ended or was deleted has a former worker, or gets one when its overdue timer runs. */
+static bool may_still_run(struct schedule *schedule, uint64_t id)
+{
+    struct apply *apply = schedule->apply;
+    struct task task;
+    if (!task_get(apply, id, &task)) return task_has_former(apply, schedule->row.config->queue, id);
+    return task.former_wait || (task_is_stopping(&task) && former_must_wait(apply, 0));
+}
+
+/* No new task can depend on a task that was deleted while it may still run. */
+static bool has_deleted_task(struct schedule *schedule)
+{
+    const struct schedule_task *tasks = schedule->row.tasks.items;
+    for (size_t i = 0; i < schedule->row.tasks.count; i++)
+        if (!queue_task_state(schedule->apply, tasks[i].id)) return true;
+    return false;
+}
+
 /* Takes out those that are over. True when one of the others still waits for one before it. */
 static bool drop_over(struct schedule *schedule)
 {
@@ -40,7 +59,8 @@ static bool drop_over(struct schedule *schedule)
     for (size_t i = 0; i < tasks->count; i++) {
         struct schedule_task task = ((const struct schedule_task *)tasks->items)[i];
         enum task_state state = queue_task_state(schedule->apply, task.id);
-        if (!state || task_is_terminal(state) || !is_its_own(schedule, task.id)) continue;
+        if ((!state || task_is_terminal(state)) && !may_still_run(schedule, task.id)) continue;
+        if (state && !is_its_own(schedule, task.id)) continue;
         kept[count++] = task;
         blocked |= state == TASK_BLOCKED;
     }
@@ -80,7 +100,7 @@ static bool cancel_tasks(struct schedule *schedule)
     bool waits = false;
     for (size_t i = 0; i < tasks.count; i++) {
         struct task task;
-        CHECK(task_get(apply, ((const struct schedule_task *)tasks.items)[i].id, &task));
+        if (!task_get(apply, ((const struct schedule_task *)tasks.items)[i].id, &task)) continue;
         if (rule_holds(apply, RULE_UNSTARTED_TASKS_KEPT) && !task.attempts)
             waits = true;
         else
@@ -203,6 +223,7 @@ static void fire(struct schedule *schedule, uint64_t nominal_ms)
         after = tasks_as_texts(schedule);
         break;
     }
+    if (after.count && has_deleted_task(schedule)) run.outcome = RUN_SKIPPED_OVERLAP;
     if (run.outcome == RUN_SKIPPED_OVERLAP) {
         record_run(schedule, run);
         return;

@@ -42,7 +42,18 @@ uint64_t member_former_wait(const struct group *group, struct slice id)
     return former_wait(group->apply, member_formers(group->apply, group->name, id));
 }
 
+static const struct field note_fields[] = {FIELD(1, UINT, former_shard, shards, "shards")};
+const struct record former_shard_record = RECORD("former_shard", former_shard, note_fields);
+
+/* With a different number of shards, any shard can contain work of any former one. No shard is then granted, so all
+ * former owners of a group have the same note. */
 uint64_t shard_former_wait(const struct group *group, uint64_t number)
 {
+    struct former_object all = group_formers(group->apply, group->name, FORMER_SHARD);
+    struct former first;
+    struct former_shard note;
+    if (!former_first(group->apply, all, &first)) return 0;
+    former_read_note(group->apply, &first, &former_shard_record, &note);
+    if (note.shards != group->row.shards) return first.wait;
     return former_wait(group->apply, shard_formers(group->apply, group->name, number));
 }

@@ -9,6 +9,12 @@
 /* The first byte of a former holder's `part`. The letters are stored. */
 enum group_former { FORMER_LEADER = 'l', FORMER_MEMBER = 'm', FORMER_SHARD = 's' };
 
+/* The note of a shard's former owner. */
+struct former_shard {
+    uint64_t shards; /* The number that the group had. */
+};
+extern const struct record former_shard_record;
+
 /* All former holders of one kind. */
 struct former_object group_formers(struct apply *apply, struct slice group, enum group_former kind);
 struct former_object member_formers(struct apply *apply, struct slice group, struct slice id);

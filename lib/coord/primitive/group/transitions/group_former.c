@@ -12,6 +12,9 @@
 static void add(struct group *group, const struct member *member, struct former_object object, uint64_t token)
 {
     struct former former = {.object = object, .token = token, .lease = member->lease, .owner = member->id};
+    if (object.part.data[0] == FORMER_SHARD)
+        former.note =
+            former_note(group->apply, &former_shard_record, &(struct former_shard){group->row.shards});
     former_add(group->apply, &former,
                object_tag(group->apply, group->name, GROUP_ATTACHED_MEMBER, member->id));
 }
@@ -66,7 +69,10 @@ void group_former_gone(struct group *group, const struct former *former)
         return;
     case FORMER_SHARD:
         CHECK(take_u64be(&rest, &number));
-        if (number < group->row.shards) shard_pass_on(group, number, former->owner);
+        if (number < group->row.shards)
+            shard_pass_on(group, number, former->owner);
+        else if (group->row.shards)
+            shards_sooner(group, group->apply->time_ms);
         return;
     default:
         if (!group->exists || !member_get(group, former->owner, &member)) return;

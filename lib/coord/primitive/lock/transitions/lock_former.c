@@ -35,7 +35,7 @@ void lock_take_away(struct lock *lock, const struct holder_row *holder, enum end
                             .token = holder->token,
                             .lease = holder->lease,
                             .max_hold_timer = holder->max_hold_timer,
-                            .count = holder->count - 1,
+                            .is_nested = holder->count > 1,
                             .owner = holder->attributes.owner,
                             .by = holder->by,
                             .note = former_note(apply, &note_record, &hold)};

@@ -24,7 +24,7 @@ struct edges {
     uint64_t needs, parents, dependants;
 };
 struct lane_tally {
-    uint64_t held, unclaimed, waiting, deferred;
+    uint64_t held, unclaimed, waiting, deferred, blockers;
 };
 struct queue_tally {
     bool has_overdue; /* The timer of such a ready task will dispatch. */
@@ -192,11 +192,19 @@ static void check_lane(struct checking *checking, const struct task *task, enum 
     checking->waiting += waits;
 }
 
+static void tally_blocker(struct checking *checking, struct slice queue, struct slice name)
+{
+    struct key key = lane_key(queue, LANE_KEY, name);
+    lane_of(checking, slice_skip(key_slice(&key), 1))->blockers++;
+}
+
 static void check_place(struct checking *checking, const struct task *task)
 {
     CHECK((task->state == TASK_READY) == (task->stage != STAGE_NONE));
     CHECK((task->stage == STAGE_FORMER) == (task->state == TASK_READY && task->former_wait));
     CHECK(!task->former_wait || task->state != TASK_CLAIMED);
+    CHECK(!task->blocks_key || task->state == TASK_CLAIMED);
+    if (task->blocks_key) tally_blocker(checking, task->queue, task->key);
     if (task->stage == STAGE_READY) {
         struct key ready;
         task_ready_key(&ready, task);
@@ -364,7 +372,8 @@ static void check_room(struct checking *checking, const struct queue *queue, str
     bool group = kind.data[0] == LANE_GROUP;
     uint64_t most = group ? config->group_concurrency : config->key_concurrency;
     uint64_t rate = group ? config->group_rate : config->key_rate;
-    bool full = (most && lane->held >= most) || (rate && lane->unclaimed >= config->rate_burst);
+    bool full =
+        lane->blockers || (most && lane->held >= most) || (rate && lane->unclaimed >= config->rate_burst);
     if (lane->waiting && !full && !queue_of(checking, queue->name)->looks)
         CHECK(lane->deferred || lane->timer_ms);
 }
@@ -391,6 +400,7 @@ static void check_formers(struct checking *checking)
             struct former_claim claim = task_former_claim(&checking->apply, &former);
             if (claim.holds_group) tally_slot(checking, queue.name, LANE_GROUP, claim.group);
             if (claim.holds_key) tally_slot(checking, queue.name, LANE_KEY, claim.key);
+            if (claim.blocks_key) tally_blocker(checking, queue.name, claim.key);
         }
         CHECK(count == queue.row.formers);
     }
@@ -411,7 +421,8 @@ static void check_lanes(struct checking *checking)
         struct lane_tally *of = lane_of(checking, rest);
         CHECK(lane.held == of->held && lane.unclaimed == of->unclaimed && lane.waiting == of->waiting);
         CHECK(!lane.deferred || of->deferred);
-        CHECK(lane.held || lane.waiting || lane.deferred || lane.timer_ms);
+        CHECK(lane.blockers == of->blockers);
+        CHECK(lane.held || lane.waiting || lane.blockers || lane.deferred || lane.timer_ms);
         struct slice tag = rest;
         check_timer(checking, slice_take_until(&tag, 0), lane.timer_ms, WORK_LANE, rest);
         used += lane.held || lane.waiting;

@@ -75,6 +75,8 @@ static void remove_queue(struct queue *queue, uint64_t request, uint64_t tasks)
     struct queue_deleted *result = arena_alloc(queue->apply->arena, sizeof *result);
     queue_waiters_end(queue, OUTCOME_QUEUE_NOT_FOUND);
     forget_all(queue);
+    if (former_is_declared_dead(queue->apply, queue->assume_dead))
+        queue_formers_remove(queue, 0, slice_of(NULL, 0));
     *result = (struct queue_deleted){queue->name, tasks, queue_former_wait(queue)};
     forget_minutes(queue);
     queue_emit(queue, QUEUE_REMOVED);
@@ -215,17 +217,12 @@ bool queue_rejects_while_deleting(const struct queue *queue)
     return queue->row.deleting;
 }
 
-/* Removes the queue's former workers. Returns true, and responds, if the queue itself has been deleted already. */
+/* Removes the former workers of a queue that has been deleted. Returns true, and responds, if there were any. */
 static bool ends_only_waits(struct apply *apply, struct slice name)
 {
     struct queue queue;
     queue_load(&queue, apply, name);
-    if (!queue_formers_remove(&queue, 0, slice_of(NULL, 0))) return false;
-    if (queue.exists) {
-        queue_hand_out(&queue);
-        queue_save(&queue);
-        return false;
-    }
+    if (queue.exists || !queue_formers_remove(&queue, 0, slice_of(NULL, 0))) return false;
     struct queue_deleted *result = arena_alloc(apply->arena, sizeof *result);
     *result = (struct queue_deleted){.queue = name, .former_wait = queue_former_wait(&queue)};
     respond(apply, apply->index, OUTCOME_OK, result);

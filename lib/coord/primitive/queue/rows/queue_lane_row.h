@@ -7,6 +7,7 @@
 struct lane {
     /* `unclaimed` counts the `held` slots whose tasks are not dispatched yet. */
     uint64_t held, unclaimed, waiting;
+    uint64_t blockers; /* The tasks (blocks_key) and former workers that let no task pass. */
     uint64_t rate_us, timer_ms;
     bool deferred; /* Deferred work will check the lane again. */
 };

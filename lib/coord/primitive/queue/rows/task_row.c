@@ -76,6 +76,7 @@ static const struct field task_fields[] = {
     FIELD(58, BOOL, task, evictable, "evictable", .level = 7),
     FIELD(70, UINT, task, bytes, "bytes", .level = 6),
     FIELD(90, LEASE, task, former_wait, "former_wait", .level = FORMER_LEVEL),
+    FIELD(91, BOOL, task, blocks_key, "blocks_key", .level = FORMER_LEVEL),
 };
 static const struct record task_record = RECORD("task_row", task, task_fields);
 

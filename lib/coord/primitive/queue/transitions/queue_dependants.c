@@ -27,6 +27,13 @@ static void fulfil(struct queue *queue, struct task *child, const struct key *ed
                    task_is_to_come(apply, child) ? TASK_SCHEDULED : task_start_in_order(queue, child));
 }
 
+/* The end of that wait starts another pass. */
+static bool has_former_worker(struct apply *apply, uint64_t parent)
+{
+    struct task task;
+    return task_get(apply, parent, &task) && task.former_wait;
+}
+
 static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uint64_t id)
 {
     struct key edge = edge_key(parent, id);
@@ -41,7 +48,7 @@ static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uin
         task_end_if_overdue(&queue, &child);
     else if (failed && after_failed(apply, &child, state) == DEP_FAIL_CANCEL)
         task_cancel(&queue, &child, after_reason(apply, parent, state));
-    else
+    else if (!failed || !has_former_worker(apply, parent))
         fulfil(&queue, &child, &edge);
     queue_hand_out(&queue);
     queue_save(&queue);

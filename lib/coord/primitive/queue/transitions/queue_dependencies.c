@@ -53,7 +53,7 @@ void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_
     struct task task;
     CHECK(task_get(apply, parent, &task));
     bool fulfilled = task.state == TASK_DONE && !follows_older_dependants(apply, child, &task);
-    if (task_has_failed(task.state)) fulfilled = child->on_dep_fail == DEP_FAIL_RUN;
+    if (task_has_failed(task.state)) fulfilled = child->on_dep_fail == DEP_FAIL_RUN && !task.former_wait;
     rows_put(apply->rows, key_slice(&key), fulfilled ? SLICE("+") : slice_of(NULL, 0));
     task.dependants++;
     task_put(apply, &task);

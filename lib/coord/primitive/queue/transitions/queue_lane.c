@@ -73,7 +73,7 @@ static bool rate_lets_pass(const struct lane_hand *lane, uint64_t *at_ms)
 static bool may_pass(const struct lane_hand *lane, uint64_t *at_ms)
 {
     *at_ms = 0;
-    if (lane->concurrency && lane->row.held >= lane->concurrency) return false;
+    if (lane->row.blockers || (lane->concurrency && lane->row.held >= lane->concurrency)) return false;
     if (!lane->rate) return true;
     return lane->row.unclaimed < lane->queue->config.rate_burst && rate_lets_pass(lane, at_ms);
 }
@@ -141,7 +141,7 @@ static void put(struct lane_hand *lane)
     if (at_ms != row->timer_ms)
         timer_line_move(apply, &row->timer_ms, at_ms,
                         (struct line_timer){lane->queue->name, lane_what(lane), QUEUE_CODE, false});
-    if (row->held || row->waiting || row->deferred || row->timer_ms)
+    if (row->held || row->waiting || row->blockers || row->deferred || row->timer_ms)
         row_put(apply, key_slice(&key), &lane_record, row);
     else
         rows_delete(apply->rows, key_slice(&key));
@@ -165,13 +165,20 @@ static bool is_limited_later(const struct queue *queue, const struct task *task)
     return queue->row.renews && !queue->renewing && task->order == queue->apply->index;
 }
 
+static bool is_blocked(struct queue *queue, enum lane_kind kind, struct slice name)
+{
+    bool may_be = kind == LANE_KEY && name.size && queue_working(&queue->row);
+    return may_be && take(queue, kind, name).row.blockers;
+}
+
 /* True: it has the slot, or needs none. False: it waits. */
 static bool enter(struct queue *queue, struct task *task, enum lane_kind kind)
 {
     struct slice name = kind == LANE_GROUP ? task->group : task->key;
     bool holds = kind == LANE_GROUP ? task->holds_group : task->holds_key;
     uint64_t at_ms;
-    if (!holds && (!limited(queue, kind, name) || is_limited_later(queue, task))) return true;
+    bool is_free = !holds && (!limited(queue, kind, name) || is_limited_later(queue, task));
+    if (is_free && !is_blocked(queue, kind, name)) return true;
     struct lane_hand lane = take(queue, kind, name);
     if (holds) {
         lane.row.unclaimed++;
@@ -334,15 +341,45 @@ void lane_keep(struct queue *queue, struct task *task)
         lane_give_back(queue, task, true);
 }
 
-/* --- new settings --- */
+/* --- workers that are stopping --- */
 
-static void hold_claimed(struct queue *queue, struct task *task, enum lane_kind kind, struct slice name)
+static void occupy(struct queue *queue, struct task *task, enum lane_kind kind, struct slice name)
 {
-    if (!limited(queue, kind, name)) return;
     struct lane_hand lane = take(queue, kind, name);
     lane.row.held++;
     hold(&lane, task);
     put(&lane);
+}
+
+void lane_occupy_all(struct queue *queue, struct task *task)
+{
+    if (task->group.size && !task->holds_group) occupy(queue, task, LANE_GROUP, task->group);
+    if (task->key.size && !task->holds_key) occupy(queue, task, LANE_KEY, task->key);
+}
+
+void lane_block_key(struct queue *queue, struct task *task)
+{
+    if (task->blocks_key) return;
+    struct lane_hand lane = take(queue, LANE_KEY, task->key);
+    lane.row.blockers++;
+    task->blocks_key = true;
+    put(&lane);
+}
+
+void lane_unblock_key(struct queue *queue, struct task *task)
+{
+    struct lane_hand lane = take(queue, LANE_KEY, task->key);
+    CHECK(lane.row.blockers);
+    lane.row.blockers--;
+    task->blocks_key = false;
+    advance(&lane);
+}
+
+/* --- new settings --- */
+
+static void hold_claimed(struct queue *queue, struct task *task, enum lane_kind kind, struct slice name)
+{
+    if (limited(queue, kind, name)) occupy(queue, task, kind, name);
 }
 
 /* Back to its lanes: all of its group that are ready are let through anew, in their order. */

@@ -8,7 +8,7 @@
  * Invariants:
  *
  * 1. While tasks wait in a lane, none can get a slot, unless deferred work or a timer will check the lane.
- * 2. A lane without tasks, deferred work and timer has no row. */
+ * 2. A lane without tasks, former workers, deferred work and timer has no row. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_LANE_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_LANE_H
 
@@ -34,6 +34,12 @@ void lane_renew(struct queue *queue, struct task *task);
 bool queue_blocks_group(const struct queue *queue);
 /* Lets a returning task keep its slots, as far as the current limits allow. */
 void lane_keep(struct queue *queue, struct task *task);
+/* Gives a claimed task the slots of its lanes even if they have no limit, because they may get one. */
+void lane_occupy_all(struct queue *queue, struct task *task);
+/* A task that owns its deduplication key is the only one that runs with it. If it loses the key while its worker may
+ * still be working, it blocks the key's lane instead. The caller stores the task. */
+void lane_block_key(struct queue *queue, struct task *task);
+void lane_unblock_key(struct queue *queue, struct task *task);
 /* Admits waiting tasks to the lanes after `after`, whose limits may have changed. It defers all but a few lanes. */
 void queue_look_at_lanes(struct queue *queue, struct slice after);
 /* Admits waiting tasks to the lane, because its deferred work or its timer is due. */

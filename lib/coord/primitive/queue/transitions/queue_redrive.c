@@ -177,7 +177,7 @@ bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy)
     if (!task_get(apply, id, &original)) {
         /* The original of an unlinked copy may have been redriven and completed before it was deleted. */
         if (!copy->original && !redrive->force) return false;
-        if (!enqueue_again(source, copy, &body)) return false;
+        if (copy->former_wait || !enqueue_again(source, copy, &body)) return false;
         cancel_copy(redrive->queue, copy->id, true);
         return true;
     }

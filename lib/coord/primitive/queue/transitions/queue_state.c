@@ -26,6 +26,7 @@ static void depart(struct queue *queue, struct task *task)
     if (task->state != TASK_CLAIMED) return;
     lease_detach(queue->apply, task->lease, QUEUE_CODE, task_tag(queue->apply, task->id));
     task->lease = 0;
+    if (task->blocks_key) lane_unblock_key(queue, task);
 }
 
 static void count(struct queue *queue, const struct task *task)

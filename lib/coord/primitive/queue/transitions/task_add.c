@@ -228,6 +228,7 @@ static void inherit_failure(struct queue *queue, struct task *copy, const struct
     task_copy_errors(queue->apply, copy, original);
     copy->dead_reason = original->dead_reason;
     copy->history = original->history;
+    copy->former_wait = original->former_wait;
     queue->row.has_copies = true;
 }
 

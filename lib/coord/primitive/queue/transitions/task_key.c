@@ -3,6 +3,7 @@
 #include "coord/level.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
+#include "coord/primitive/queue/transitions/queue_lane.h"
 #include "coord/primitive/queue/transitions/task_preview.h"
 
 void task_free_key(struct task *task, struct apply *apply)
@@ -37,6 +38,7 @@ void task_take_key(struct queue *queue, struct task *task)
     struct key key = key_named(KEY_TASK_KEY, queue->name);
     key_bytes(&key, task->key);
     if (task_key_owner(queue, task->key, &before)) {
+        if (before.state == TASK_CLAIMED && former_must_wait(queue->apply, 0)) lane_block_key(queue, &before);
         task_free_key(&before, queue->apply);
         task_put(queue->apply, &before);
     }

@@ -577,6 +577,7 @@ public final class Api {
         @Override public Class<ElectionBroken> resultType() { return ElectionBroken.class; }
         public ElectionBreakArgs reason(String reason) { return with("reason", reason); }
         public ElectionBreakArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
+        public ElectionBreakArgs ifToken(long ifToken) { return with("if_token", ifToken); }
     }
 
     public record ElectionBroken(
