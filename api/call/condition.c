@@ -1,7 +1,7 @@
 #include "api/call/condition.h"
 
 #include "api/call/percent.h"
-#include "coord/txn/txn.h"
+#include "coord/txn/fence.h"
 
 static bool refuse(struct argument *argument, const char *header, const char *what)
 {
@@ -80,7 +80,9 @@ static const struct field fence_fields[] = {
 };
 static const struct record fence_record = RECORD("fence", guarded_args, fence_fields);
 
-/* LOCK:TOKEN or election/NAME:TOKEN; in a header, the name is percent-encoded. */
+#define FENCE_SYNTAX "must be NAME:TOKEN, such as LOCK:TOKEN or task/QUEUE/ID:TOKEN"
+
+/* NAME:TOKEN; in a header, the name is percent-encoded. */
 static bool read_fence(struct argument *argument, const char *fence_name, bool in_header, struct slice value,
                        struct guarded_args *guard)
 {
@@ -89,13 +91,11 @@ static bool read_fence(struct argument *argument, const char *fence_name, bool i
     struct setting setting = {.record = &fence_record, .data = guard, .arena = argument->setting.arena};
     struct slice name = slice_of(value.data, colon ? colon - 1 : 0);
     bool done = name.size && (!in_header || percent_decode(name, PERCENT_PATH, setting.arena, &name)) &&
-                (name.size <= LOCK_NAME_MAX || slice_starts_with(name, SLICE("election/"))) &&
+                (name.size <= LOCK_NAME_MAX || fence_has_prefix(name)) &&
                 setting_text(&setting, &fence_fields[0], name) &&
                 setting_text(&setting, &fence_fields[1], slice_skip(value, colon));
-    return done ||
-           refuse(argument, fence_name,
-                  in_header ? "must be LOCK:TOKEN or election/NAME:TOKEN, with the name percent-encoded once"
-                            : "must be LOCK:TOKEN or election/NAME:TOKEN");
+    return done || refuse(argument, fence_name,
+                          in_header ? FENCE_SYNTAX ", with the name percent-encoded once" : FENCE_SYNTAX);
 }
 
 static bool guard(const struct conditions *conditions, const struct operation *operation,

@@ -47,11 +47,21 @@ static void add_default_detail(struct buffer *text, const struct outcome_facts *
     }
 }
 
+static bool waits_for_former_holder(const struct problem *problem)
+{
+    return outcome_facts(problem->outcome)->status == 423 && problem->shape &&
+           record_number(problem->shape, problem->facts, "next_grant_in_ms");
+}
+
 static void add_detail(struct json *json, const struct problem *problem)
 {
     struct buffer text = {0};
     if (problem->detail.size)
         buffer_add_slice(&text, problem->detail);
+    else if (waits_for_former_holder(problem))
+        buffer_add_text(&text,
+                        "the grant was taken away from a holder that may still be working; set wait, or "
+                        "try again after next_grant_in_ms");
     else
         add_default_detail(&text, outcome_facts(problem->outcome));
     json_text_field(json, "detail", buffer_slice(&text));

@@ -7,13 +7,12 @@ ADVICE(CREATED, "The request succeeded and created an object.", "Use the result.
 ADVICE(NOTHING, "The request succeeded, and the response has no body.", "Do not parse the body.")
 ADVICE(LOCK_HELD,
        "Another client holds the lock or is ahead in its queue, and `wait` was not set or timed out. A lock "
-       "delay after a lost holder has the same effect.",
+       "delay and the wait for a former holder have the same effect.",
        "Set `wait` to queue for the lock, or try again later.")
 ADVICE(
     STALE_TOKEN, "The grant with this token has expired, was released, or was taken away.",
     "Stop the protected work, because another client may be doing it now. Acquire again to get a new token.")
-ADVICE(FENCED,
-       "The token in `Coord-Fence` is not a current token of the lock or election that the header names.",
+ADVICE(FENCED, "The token in `Coord-Fence` is not a current token of the grant that the header names.",
        "Stop the protected work. Nothing was written.")
 ADVICE(LEASE_NOT_FOUND,
        "The cluster has not issued a lease with this ID, or the lease is not of the kind that the operation "

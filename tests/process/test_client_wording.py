@@ -32,7 +32,7 @@ def test_common_errors(node, client):
             (["put", "none", "1", "--if-exists"], 1, "precondition failed\n"),
             (["put", "safe/a", "1"], 1, "with --fence\n"),
             (["put", "a", "1", "--if-match", "new"], 2, "put: --if-match must be "),
-            (["put", "a", "1", "--fence", "job"], 2, "put: --fence must be LOCK:TOKEN or election/NAME:TOKEN\n"),
+            (["put", "a", "1", "--fence", "job"], 2, "put: --fence must be NAME:TOKEN, such as LOCK:TOKEN or task/QUEUE/ID:TOKEN\n"),
             (["put", "a", "1", "--if-exists", "--if-none-match"], 2, "--if-none-match requires a missing key, but --if-match"),
             (["lock", "job", "--mode", "semaphore", "--", "true"], 125, "required with --mode semaphore"),
             (["lock", "job", "--priority", "300", "--", "true"], 125, "lock: --priority must be "),

@@ -61,6 +61,14 @@ static bool find_fence(struct apply *apply, struct slice name, uint64_t token, s
     return true;
 }
 
+bool fence_has_prefix(struct slice name)
+{
+    for (const struct primitive *const *each = primitives; *each; each++)
+        for (const struct fence_kind *kind = (*each)->fences; kind && kind->prefix; kind++)
+            if (*kind->prefix && slice_starts_with(name, slice_text(kind->prefix))) return true;
+    return false;
+}
+
 bool fence_is_current(struct apply *apply, struct slice name, uint64_t token)
 {
     return find_fence(apply, name, token, &(struct fence_lookup){0});

@@ -22,6 +22,9 @@ struct fence_kind {
     bool (*is_current)(struct apply *apply, struct slice name, struct slice part, uint64_t token);
 };
 
+/* Whether the name begins with the prefix of a kind, and so may be longer than the name of a lock. */
+bool fence_has_prefix(struct slice name);
+
 /* The query fence.check. */
 extern const struct record fence_check_record;
 void fence_check(struct apply *apply, const void *args);
