@@ -272,7 +272,7 @@ def cross(directory: Path, drivers: list[Driver], draw: random.Random, faults: I
 def test_exactly_one_program_works(tmp_path: Path, drivers: list[Driver]) -> None:
     cross(tmp_path, drivers, random.Random(2), [  # With this seed, the first endpoint freezes.
         the_leader_freezes, rolling_restart, holders_crash_and_a_firewall_forgets_the_waiters, holders_are_partitioned,
-        holders_are_paused, the_majority_is_lost_and_recovered])
+        holders_are_paused, an_operator_breaks_the_grants, the_majority_is_lost_and_recovered])
 
 
 @needs_nftables

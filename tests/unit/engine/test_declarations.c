@@ -66,6 +66,27 @@ static void lists_for_watches_and_tools_have_a_main_list(void **state)
     }
 }
 
+static bool makes_grants(const struct primitive *primitive)
+{
+    for (size_t i = 0; i < primitive->operation_count; i++)
+        if (primitive->operations[i].grant) return true;
+    return false;
+}
+
+static void no_error_has_a_holders_token_or_lease(void **state)
+{
+    (void)state;
+    EACH_OPERATION(operation)
+    {
+        if (!makes_grants(*owner)) continue;
+        for (size_t i = 0; operation->refusal && i < operation->refusal->field_count; i++) {
+            const struct field *field = &operation->refusal->fields[i];
+            bool is_grants = !strcmp(field->name, "token") || !strcmp(field->name, "lease");
+            if (is_grants && !(field->flags & FIELD_OF_HOLDER)) fail_msg("%s", operation->name);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -73,6 +94,7 @@ int main(void)
         cmocka_unit_test(every_list_of_a_page_is_declared),
         cmocka_unit_test(the_page_selects_the_main_list),
         cmocka_unit_test(lists_for_watches_and_tools_have_a_main_list),
+        cmocka_unit_test(no_error_has_a_holders_token_or_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

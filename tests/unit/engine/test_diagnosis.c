@@ -164,6 +164,30 @@ static void other_queues_do_not_hide_a_stalled_one(void **state)
     assert_non_null(strstr(diagnose(), "healthy"));
 }
 
+static void pass_time(uint64_t ms)
+{
+    world->time_ms += ms;
+    DO("due", "{}");
+}
+
+static void a_shard_is_stuck_until_its_owner_acknowledges(void **state)
+{
+    (void)state;
+    DO("group.put", "{\"group\":\"g\",\"shards\":1}");
+    DO("group.join", "{\"group\":\"g\",\"id\":\"a\"}");
+    int token = (int)world->index + 1;
+    pass_time(60000);
+    DO("group.join", "{\"group\":\"g\",\"id\":\"b\"}");
+    DO("group.drain", "{\"group\":\"g\",\"id\":\"a\"}");
+    pass_time(60000);
+    pass_time(299000);
+    assert_string_equal(diagnose(), "healthy");
+    pass_time(1000);
+    assert_string_equal(diagnose(), "degraded shard_stuck:/groups/g");
+    DO("group.shard_ack", "{\"group\":\"g\",\"number\":0,\"token\":%d}", token);
+    assert_string_equal(diagnose(), "healthy");
+}
+
 static void a_worker_that_polls_is_not_missing(void **state)
 {
     (void)state;
@@ -323,6 +347,7 @@ int main(void)
                                        TEST(backups_and_repairs_come_from_the_journal),
                                        TEST(a_late_event_hides_no_newer_one),
                                        TEST(other_queues_do_not_hide_a_stalled_one),
+                                       TEST(a_shard_is_stuck_until_its_owner_acknowledges),
                                        TEST(a_worker_that_polls_is_not_missing),
                                        TEST(a_queue_that_holds_its_tasks_back_needs_no_worker),
                                        TEST(a_past_dead_letter_does_not_hide_a_stall),
