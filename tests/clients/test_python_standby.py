@@ -45,7 +45,7 @@ EVERY_KIND = """
             with coordd.Client() as closed:
                 closed.lock("closed", ttl=TTL).acquire()
             c.call("lock.break", {"name": "broken"})
-            c.call("queue.cancel", {"queue": "q", "id": task.id})
+            c.call("queue.cancel", {"queue": "q", "id": task.id, "grace": "1h"})
             block()
             assert not any(losses := [loss(each) for each in (task, session, member, *kept)]), losses
             assert task.yield_requested.is_set() and loss(limited) and loss(broken) and "not renewed" not in loss(broken)
