@@ -44,6 +44,15 @@ def _checked(value: str | bytes) -> bytes:
     return data
 
 
+def _broker_tls(settings: Any) -> Any:
+    """Returns the TLS files of a coordd broker, or else whether such a broker uses TLS."""
+    urls = [parse_url(url) for setting in (settings.broker_write_url, settings.broker_read_url)
+            for url in (setting.split(";") if isinstance(setting, str) else setting or ())
+            if url.startswith(("coordd://", "coordds://"))]
+    files = next((url["ssl"] for url in urls if url.get("ssl")), None)
+    return urls and (files or settings.broker_use_ssl or any(url["transport"] == "coordds" for url in urls))
+
+
 class Backend(KeyValueStoreBackend):
     supports_autoexpire = supports_native_join = supports_result_compression = supports_failure_expires = True
     task_keyprefix, group_keyprefix, chord_keyprefix = "results/", "groups/", "chords/"
@@ -60,10 +69,10 @@ class Backend(KeyValueStoreBackend):
 
     def __init__(self, app: Celery, url: str | None = None, **options: Any) -> None:
         super().__init__(app=app, url=url or "coordd://", **options)
-        # Celery passes broker_use_ssl only to the broker, but the backend sends the same token to the same cluster.
-        follows_broker = self.url.startswith("coordd://") and "coordd" in str(app.conf.broker_url).partition("://")[0]
+        # The backend sends the same token to the same cluster as the broker.
+        ssl = _broker_tls(app.conf) if self.url.startswith("coordd://") else None
         self._client = connect([parse_url(each) for each in self.url.split(";")], app.conf.result_backend_transport_options,
-                               *backend_times(app.conf), ssl=app.conf.broker_use_ssl if follows_broker else None)
+                               *backend_times(app.conf), ssl=ssl)
 
     def __reduce__(self, args: tuple[Any, ...] = (), kwargs: Json | None = None) -> Any:
         return super().__reduce__(args, (kwargs or {}) | {"url": self.url, "expires": self.expires})  # type: ignore[call-arg]
