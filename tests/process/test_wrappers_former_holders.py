@@ -79,9 +79,9 @@ def test_a_takeover_applies_only_to_the_first_join(node: Node, client: Start, tm
 def test_the_command_is_stopped_before_the_deadline_of_its_task(node: Node, client: Start, tmp_path: Path) -> None:
     client("work", "jobs", "--ttl=1h", "--", "sh", "-c", f"trap 'date +%s.%N >>stopped; exit' TERM; {UNTIL_GO}")
     until(lambda: get(node, "/v1/queues/jobs").get("waiting_claims"), "the worker waits")
-    enqueued, task = time.time(), enqueue(node, deadline="3s")
+    enqueued, task = time.time(), enqueue(node, deadline="6s")
     until(lambda: get(node, task)["state"] == "dead", "the deadline has passed")
-    assert [2 < float(at) - enqueued < 3 for at in lines(tmp_path / "stopped")] == [True]
+    assert [5.2 < float(at) - enqueued < 6 for at in lines(tmp_path / "stopped")] == [True]
     assert (get(node, task)["dead_reason"], get(node, task)["attempts"]) == ("deadline", 1)
 
 

@@ -118,6 +118,7 @@ static void set_timeout(struct run *run, const struct work *work)
 {
     run->timeout_ms = lesser(time_limit_ms(work), work->limit_ms);
     run->started_ms = work->limit_ms - run->timeout_ms;
+    run->is_deadline = ends_by_deadline(work);
 }
 
 /* --- in the supervisor --- */

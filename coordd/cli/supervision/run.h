@@ -53,7 +53,8 @@ struct run {
     bool stops_leftovers; /* the command's background processes must not outlive its grant */
     /* The grant ends timeout_ms after started_ms, even if it is renewed. A timeout of 0 means no limit. */
     uint64_t started_ms, timeout_ms;
-    int input;             /* descriptor for the command's standard input; -1: inherit */
+    bool is_deadline; /* that limit is a task's deadline, so the command gets as much of it as possible */
+    int input;        /* descriptor for the command's standard input; -1: inherit */
     struct buffer *output; /* captures up to output_max + 1 bytes of standard output; NULL: inherit */
     size_t output_max;
     struct buffer *output_tail; /* receives the last RUN_TAIL_MAX bytes of the captured output */

@@ -30,14 +30,16 @@ enum {
 uint64_t run_timeout_stop_ms(const struct run *run)
 {
     if (!run->timeout_ms) return UINT64_MAX;
-    return run->started_ms + run->timeout_ms - lesser(run->timeout_ms / 4, GRACE_MS * 3 / 2);
+    uint64_t margin_ms = run->is_deadline ? lesser(run->timeout_ms / 10, GRACE_MS)
+                                          : lesser(run->timeout_ms / 4, GRACE_MS * 3 / 2);
+    return run->started_ms + run->timeout_ms - margin_ms;
 }
 
 void shared_set_deadlines(struct shared *shared, const struct run *run)
 {
     uint64_t stop_ms = run_timeout_stop_ms(run), kill_ms = UINT64_MAX;
-    if (run->timeout_ms)
-        kill_ms = run->started_ms + run->timeout_ms - lesser(run->timeout_ms / 10, GRACE_MS / 2);
+    uint64_t margin_ms = run->is_deadline ? 0 : lesser(run->timeout_ms / 10, GRACE_MS / 2);
+    if (run->timeout_ms) kill_ms = run->started_ms + run->timeout_ms - margin_ms;
     if (!run->outlives_lease) {
         stop_ms = lesser(stop_ms, client_lease_stop_ms(&run->lease));
         kill_ms = lesser(kill_ms, client_lease_kill_ms(&run->lease));
