@@ -132,14 +132,26 @@ def test_a_broken_lock_is_free_when_its_scope_has_ended(everyone: Everyone) -> N
         t.api("POST", "locks/{}/acquire")
 
 
-def test_a_stopping_worker_does_not_report_that_a_lost_handler_has_returned(everyone: Everyone) -> None:
+@pytest.mark.parametrize("noticed", [True, False])
+def test_a_stopping_worker_does_not_report_that_a_lost_handler_has_returned(everyone: Everyone, noticed: bool) -> None:
     @everyone
     def _(t: Case) -> None:
         worker, id = (former := Former(t)).work()
-        former.lose(worker, lambda: t.api("DELETE", f"queues/{{}}/tasks/{id}?grace=0"))
+        t.api("DELETE", f"queues/{{}}/tasks/{id}?grace=0")
+        if noticed:
+            former.write(worker).error("lost")
         worker.tell("stop")
         worker.result()
         assert not t.api("POST", "queues/{}/claim")["tasks"], worker
+
+
+def test_a_stopping_worker_releases_a_valid_claim_whose_handler_hangs(everyone: Everyone) -> None:
+    @everyone
+    def _(t: Case) -> None:
+        worker, id = Former(t).work()
+        worker.tell("stop")
+        worker.result()
+        assert (t.task(id)["state"], t.task(id)["losses"]) == ("ready", 0), worker
 
 
 def test_a_caller_can_declare_the_holder_dead(everyone: Everyone) -> None:

@@ -78,6 +78,14 @@ def test_a_lost_task_holds_up_its_group_until_it_has_an_outcome(client):
         assert not client.call("queue.claim", {"queue": name})["tasks"] and counts(client, name, "done") == [int(not closes)]
 
 
+def test_closing_does_not_report_a_stop_for_a_task_whose_loss_is_unnoticed(client):
+    inbox = queue.Queue()
+    client.enqueue_many("unnoticed", [{"group": "g"}] * 2)
+    with client.consume("unnoticed", inbox.put, on_error=print, ttl=600):
+        client.call("queue.cancel", {"queue": "unnoticed", "id": inbox.get(timeout=60).id, "grace": 0})
+    assert not client.call("queue.claim", {"queue": "unnoticed"})["tasks"]
+
+
 def test_an_exception_of_the_callback_fails_the_attempt(client):
     client.enqueue("a", max_attempts=1)
     with client.consume("a", lambda _: 1 / 0, on_error=print):

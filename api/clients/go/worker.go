@@ -132,9 +132,12 @@ func (w *worker) run(ctx context.Context) {
 		delete(w.running, g)
 		switch g.lose(reasonStopping, "").Reason {
 		case reasonStopping, reasonClosed, reasonAttemptEnded:
-		default: // After any other loss, a release would report that the work has stopped.
+		default: // After any other loss, the next task waits for this handler.
 			continue
 		}
+		w.client.mu.Lock()
+		g.unfinished = true
+		w.client.mu.Unlock()
 		w.client.log().Warn("coordd: a handler ignores its context; releasing its task", "task", g.Name)
 		w.release(func(ctx context.Context) { _ = g.sendRelease(ctx) })
 	}

@@ -80,6 +80,7 @@ class Consumer:
     def _stop(self) -> None:
         self._worker.stopping.set()
         for tenure in filter(Tenure.valid, list(self._outcomes)):
+            tenure.unfinished = True
             self._settle(tenure, None, Release())
 
     def _settle(self, tenure: Tenure, result: Any, error: Exception | None) -> None:

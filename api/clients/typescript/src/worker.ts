@@ -125,8 +125,9 @@ class Worker<Payload> {
     await settle(this.#running.values(), SIGNAL_GRACE);
     const releases = [...this.#running].map(([tenure, ending]) => {
       if (!this.#handling.delete(tenure)) return ending;
-      // After any other loss, a release would report that the work has stopped.
+      // After any other loss, the next task waits for this handler.
       if (tenure.reason !== STOPPING && tenure.reason !== CLOSED) return undefined;
+      tenure.unfinished = true;
       this.keeper.warn(`releasing ${tenure.label}, whose handler ignores its stop signal`);
       return this.keeper.release(tenure, this.setup.overdue);
     });

@@ -24,7 +24,7 @@ final class Deferred {
             } catch (InterruptedException e) {
                 grant.yielded.fire();
             } catch (CancellationException e) {
-                grant.tenure().unfinished = grant.lost.fired() && !Worker.endedByShutdown(grant.tenure());
+                grant.tenure().unfinished = grant.lost.fired();
                 grant.check();
                 throw e;
             } catch (ExecutionException e) {

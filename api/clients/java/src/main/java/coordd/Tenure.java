@@ -40,7 +40,7 @@ final class Tenure {
     volatile boolean unrepeatable;
     /** The release of this membership reports a failure. */
     volatile boolean crashed;
-    /** The future of its work was cancelled, so the work may still be running. */
+    /** Its work may still be running, because the future was cancelled or the worker has given up on the handler. */
     volatile boolean unfinished;
     /** The session whose lease a lock uses, or null. */
     Session session;

@@ -84,6 +84,7 @@ final class Worker {
         for (Tenure task : running) {
             if (endedByShutdown(task) || task.isLostBecause(Tenure.RELEASED)) {
                 Log.warn("the handler of " + task.name + " ignores its interruption; releasing its task");
+                task.unfinished = endedByShutdown(task);
                 release(() -> Release.send(abandoned, task));
             }
         }
