@@ -396,15 +396,14 @@ bool pending_next_take(struct pending *pending, struct wait_take_args *take)
     return false;
 }
 
-/* An offer raced with the timeout of the wait. It is accepted now, or declined if the client has
- * disconnected in the meantime. */
-static void decide_offer(struct pending *pending, struct wait *wait)
+/* The timeout has not ended the wait. An offer that raced with it is accepted now, or declined if the client
+ * has disconnected in the meantime. A candidate that has preempted a leader waits on, so the timeout is repeated. */
+static void outlast_timeout(struct pending *pending, struct wait *wait)
 {
+    enum { REPEAT_MS = 1000 };
     wait->cancelling = false;
-    if (wait->gone)
-        heap_set(&pending->deadlines, &wait->deadline, 0);
-    else
-        buffer_add(&pending->offered, &wait->call->work.index, sizeof wait->call->work.index);
+    heap_set(&pending->deadlines, &wait->deadline, wait->gone ? 0 : pending->now_ms + REPEAT_MS);
+    if (!wait->gone) buffer_add(&pending->offered, &wait->call->work.index, sizeof wait->call->work.index);
 }
 
 void pending_cancelled(struct pending *pending, const struct wait_cancel_args *cancel)
@@ -412,7 +411,7 @@ void pending_cancelled(struct pending *pending, const struct wait_cancel_args *c
     struct wait *wait = map_get(&pending->by_index, cancel->index);
     if (!wait) return;
     if (cancel->reason == END_TIMEOUT) {
-        decide_offer(pending, wait);
+        outlast_timeout(pending, wait);
         return;
     }
     CHECK(wait->gone);

@@ -117,6 +117,20 @@ static void an_offer_at_the_last_moment_is_taken_unless_the_client_went(void **s
     }
 }
 
+static void a_timeout_that_does_not_end_the_wait_is_repeated(void **state)
+{
+    struct pending *pending = *state;
+    struct call *call = waiting_call(100, 50);
+    struct wait_cancel_args cancel;
+    sent(pending, call, 5);
+    applied(pending, 5, call->number, 10, 0);
+    assert_true(pending_next_cancel(pending, 151, &cancel));
+    pending_cancelled(pending, &cancel);
+    assert_true(pending_next_cancel(pending, 5000, &cancel) && cancel.reason == END_TIMEOUT);
+    pending_answer(pending, &(struct answer){.to_index = 10, .outcome = OUTCOME_ELECTION_HELD}, 11, NULL);
+    left(pending, call, OUTCOME_ELECTION_HELD);
+}
+
 static void a_client_that_goes_is_cancelled(void **state)
 {
     struct pending *pending = *state;
@@ -299,6 +313,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_offer_at_the_last_moment_is_taken_unless_the_client_went, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_client_that_goes_is_cancelled, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_timeout_that_does_not_end_the_wait_is_repeated, set_up, tear_down),
         cmocka_unit_test_setup_teardown(stopping_answers_everybody_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_grant_of_the_own_entry_needs_no_question, set_up, tear_down),
         cmocka_unit_test_setup_teardown(other_leases_are_asked_for, set_up, tear_down),

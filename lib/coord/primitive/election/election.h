@@ -100,6 +100,7 @@ struct candidacy {
     uint64_t answer_index;
     uint64_t origin;    /* The session of the node that serves the client. */
     uint64_t until_ms;  /* The entry time at which the wait expires, or 0 if it began at level 1. */
+    uint64_t preempted; /* The token of the term that this candidate has ended, or 0. */
     bool takes_over;    /* The request replaces a dead leader of the same name. Not stored. */
     bool preempts;      /* The request displaces a leader of lower priority. */
     bool preempts_now;  /* It does not wait for that leader to stop. Not stored. */

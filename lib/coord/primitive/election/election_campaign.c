@@ -162,6 +162,8 @@ static void preempt_from_queue(struct election *election, const struct candidacy
     if (!leader || candidacy->priority <= leader->priority || wait_ms < election_preemption_ms(election) ||
         !election_next(election, &place, &first) || first.answer_index != election->apply->index)
         return;
+    first.preempted = leader->token;
+    election_put(election, &first);
     election_take_away(election, END_TRANSFERRED, preempted_by(election, candidacy));
     election_advance(election);
 }

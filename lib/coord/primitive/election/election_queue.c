@@ -254,6 +254,11 @@ void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, 
     struct candidacy candidacy;
     load_candidate(apply, tag, &election, &candidacy);
     CHECK(candidacy.answer_index == index);
+    /* A change of the Raft leader can prolong the former leader's time. The node repeats the timeout. */
+    if (reason == END_TIMEOUT && election.row.former_wait && candidacy.preempted == election.row.token) {
+        wait_register(apply, index, ELECTION_CODE, tag);
+        return;
+    }
     candidacy.answer_index = 0;
     if (waiter_stays(apply, election_waiter(&candidacy), reason)) {
         election_put(&election, &candidacy);

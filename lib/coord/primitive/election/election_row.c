@@ -62,6 +62,7 @@ static const struct field candidacy_fields[] = {
     FIELD(12, UINT, candidacy, max_hold_ms, "max_hold_ms", .level = 5),
     FIELD(13, BOOL, candidacy, asks_to_yield, "asks_to_yield", .level = 5),
     FIELD(14, BOOL, candidacy, preempts, "preempts", .level = FORMER_LEVEL),
+    FIELD(15, UINT, candidacy, preempted, "preempted", .level = FORMER_LEVEL),
 };
 const struct record election_candidacy_record = RECORD("candidate_row", candidacy, candidacy_fields);
 
