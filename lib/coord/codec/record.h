@@ -106,7 +106,7 @@ enum field_flag {
     /* JSON: the value is an object of strings (string_map.h). A result omits the field if it is empty. */
     FIELD_STRING_MAP = 131072,
     /* On a number NAME, and on a hidden, droppable BOOL default_NAME that becomes true if the request omits that
-     * argument. RECORD_CANONICAL omits the BOOL, so that a retry is the same request in every version. */
+     * argument, or explicit_NAME if it has it. RECORD_CANONICAL omits the BOOL, so that a retry is the same request in every version. */
     FIELD_DEFAULTED = 262144,
     /* A token or a lease that is null in an error, because a careless client would use it as its own. */
     FIELD_OF_HOLDER = 1048576,

@@ -405,16 +405,22 @@ void *setting_record(struct setting *setting, const struct field *field)
     return nested;
 }
 
-static void put_default(struct setting *setting, const struct field *field)
+/* Sets the BOOL whose name is the prefix and the field's name, if there is one (FIELD_DEFAULTED). */
+static void put_marker(struct setting *setting, const struct field *field, const char *prefix)
 {
-    if (field->initial) memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
     for (size_t i = 0; (field->flags & FIELD_DEFAULTED) && i < setting->record->field_count; i++) {
         const struct field *marker = &setting->record->fields[i];
         if (marker->type == FIELD_BOOL && (marker->flags & FIELD_DEFAULTED) &&
-            slice_starts_with(slice_text(marker->name), SLICE("default_")) &&
-            strcmp(marker->name + strlen("default_"), field->name) == 0)
+            slice_starts_with(slice_text(marker->name), slice_text(prefix)) &&
+            strcmp(marker->name + strlen(prefix), field->name) == 0)
             *(bool *)place_of(setting, marker) = true;
     }
+}
+
+static void put_default(struct setting *setting, const struct field *field)
+{
+    if (field->initial) memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
+    put_marker(setting, field, "default_");
 }
 
 bool setting_null(struct setting *setting, const struct field *field)
@@ -503,7 +509,11 @@ bool setting_done(struct setting *setting)
     for (size_t i = 0; i < setting->record->field_count; i++) {
         const struct field *field = &setting->record->fields[i];
         bool has_default = field->initial || (field->flags & FIELD_DEFAULTED);
-        if (has_default && !changes && !(setting->given >> i & 1)) put_default(setting, field);
+        if (!has_default || changes) continue;
+        if (setting->given >> i & 1)
+            put_marker(setting, field, "explicit_");
+        else
+            put_default(setting, field);
     }
     if (changes) note_given(setting, changes);
     return is_one(setting) && agrees(setting);

@@ -40,7 +40,7 @@ static bool ends_any(const struct operation *operation, const void *args, const 
     if (is_named(operation, "lease.revoke")) return !assume_dead;
     if (is_named(operation, "group.leave")) return !((const struct group_leave_args *)args)->force;
     if (is_named(operation, "group.join"))
-        return !((const struct group_join_args *)args)->default_on_conflict &&
+        return ((const struct group_join_args *)args)->explicit_on_conflict &&
                ((const struct group_join_args *)args)->on_conflict == OBJECT_TAKEOVER;
     return record_number(operation->args, args, "on_conflict") == OBJECT_TAKEOVER;
 }

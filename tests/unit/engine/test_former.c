@@ -124,6 +124,21 @@ static void a_run_is_a_fence_until_it_is_taken_away(void **state)
     assert_int_equal(coord_world_guarded(world, NULL, "once/a", token, "lease.create", "{}"), OUTCOME_FENCED);
 }
 
+static void a_join_that_was_stored_below_level_11_declares_nothing(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, FORMER_LEVEL - 1);
+    DO("lease.create", "{\"on_expire\":[{\"op\":\"group.join\",\"group\":\"g\",\"id\":\"m\"}]}");
+    unsigned long long generation = world->index;
+    level_begin(world->rows, FORMER_LEVEL);
+    DO("group.put", "{\"group\":\"g\",\"leader\":true}");
+    DO("group.join", "{\"group\":\"g\",\"id\":\"m\"}");
+    DO("lease.expire", "{\"term\":1,\"items\":[{\"lease\":\"L%llx\",\"generation\":%llu}]}",
+       generation << LEASE_ENTRY_BITS, generation);
+    coord_world_ask(world, "group.get", "{\"group\":\"g\"}");
+    assert_true(coord_world_says(world, "\"leader\":null"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -133,6 +148,7 @@ int main(void)
         COORD_TEST(a_batch_of_heartbeats_reports_a_member_that_was_replaced_during_its_round),
         COORD_TEST(a_retried_release_does_not_end_the_wait_for_a_reentrant_hold),
         COORD_TEST(a_run_is_a_fence_until_it_is_taken_away),
+        COORD_TEST(a_join_that_was_stored_below_level_11_declares_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -120,7 +120,7 @@ static const struct field join_fields[] = {
     ASSUME_DEAD_FIELD(14, group_join_args,
                       "Whether earlier processes with this ID have stopped, so that nothing waits for them. "
                       "With `token`, it ends a wait that has begun."),
-    FIELD(15, BOOL, group_join_args, default_on_conflict, "default_on_conflict", .level = FORMER_LEVEL,
+    FIELD(15, BOOL, group_join_args, explicit_on_conflict, "explicit_on_conflict", .level = FORMER_LEVEL,
           .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
 };
 const struct record group_join_record = RECORD("group_join", group_join_args, join_fields);

@@ -50,7 +50,8 @@ struct group_join_args {
     struct list tags;
     uint64_t weight, ttl_ms, token, on_conflict, health, assume_dead;
     bool resume;
-    bool default_on_conflict; /* The request did not set on_conflict. */
+    bool
+        explicit_on_conflict; /* The request set on_conflict. A join that was stored below level 11 lacks this. */
 };
 extern const struct record group_join_record;
 

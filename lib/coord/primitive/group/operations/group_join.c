@@ -102,7 +102,7 @@ static void reject_full(struct group *group)
 /* An explicit on_conflict=takeover is a declaration too. */
 static uint64_t assumes_dead(const struct group_join_args *args)
 {
-    bool takes_over = !args->token && args->on_conflict == OBJECT_TAKEOVER && !args->default_on_conflict;
+    bool takes_over = !args->token && args->on_conflict == OBJECT_TAKEOVER && args->explicit_on_conflict;
     return !args->assume_dead && takes_over ? ASSUME_DEAD : args->assume_dead;
 }
 
