@@ -180,8 +180,12 @@ func TestFlagsForAClusterSelectAnOrdinaryNode(t *testing.T) {
 func TestALostGrantIsFreeOnAnOrdinaryNode(t *testing.T) {
 	n := Start(t, "--peer-listen", "127.0.0.1:0")
 	for kind, operation := range map[Kind]string{Lock: "lock.acquire", Election: "election.campaign"} {
+		arguments := map[string]any{"name": "a", "ttl": "1h"}
+		if kind == Election {
+			arguments["candidate"] = "a"
+		}
 		for range [2]struct{}{} {
-			n.check(n.Client.Call(context.Background(), operation, map[string]any{"name": "a", "ttl": "1h"}, nil))
+			n.check(n.Client.Call(context.Background(), operation, arguments, nil))
 			n.LoseNamed(kind, "a")
 		}
 	}
