@@ -232,6 +232,7 @@ void health_check_exited(struct health_check *check, int status)
 void health_check_cancel(struct health_check *check)
 {
     if (!check->process) return;
+    kill(-check->process, SIGSTOP);       /* or its shell could report that its child was killed */
     tree_signal(check->process, SIGKILL); /* programs such as timeout leave the process group */
     kill_process_group(check);
 }
