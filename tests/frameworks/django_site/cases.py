@@ -143,7 +143,7 @@ def test_stop(how):
         assert finished(result).return_value == [1, result.id]
         return
     if how == "killed":
-        operator.call("lease.revoke", {"id": call("queue.get_task", result)["lease"]})
+        operator.call("lease.revoke", {"id": call("queue.get_task", result)["lease"], "assume_dead": True})
     with worker("--worker", "second"):
         assert finished(result).return_value == [2, result.id] and result.worker_ids == ["first", "second"]
 
