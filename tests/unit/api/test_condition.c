@@ -230,7 +230,7 @@ static void what_is_no_fence(void **state)
         "a%:1", "a%zz:1", "a%00:1",  "%FF:1", "a%0a:1",   "a:9007199254740992",
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-        says(TRY(set, .fence = slice_text(bad[i])), "Coord-Fence", "must be LOCK:TOKEN");
+        says(TRY(set, .fence = slice_text(bad[i])), "Coord-Fence", "must be NAME:TOKEN");
     /* one lock of an odd name, not two */
     assert_true(slice_is(TRY(set, .fence = SLICE("a:1,b:2")).guard->fence_lock, "a:1,b"));
     char name[FENCE_MAX + 4];
@@ -238,13 +238,13 @@ static void what_is_no_fence(void **state)
     memcpy(name + 255, ":1", 2);
     assert_int_equal(TRY(set, .fence = slice_of(name, 257)).guard->fence_lock.size, 255);
     memcpy(name + 255, "n:1", 3);
-    says(TRY(set, .fence = slice_of(name, 258)), "Coord-Fence", "must be LOCK:TOKEN");
+    says(TRY(set, .fence = slice_of(name, 258)), "Coord-Fence", "must be NAME:TOKEN");
     memcpy(name, "election/", 9); /* which is longer by that */
     memset(name + 9, 'n', sizeof name - 9);
     memcpy(name + FENCE_MAX, ":1", 2);
     assert_int_equal(TRY(set, .fence = slice_of(name, FENCE_MAX + 2)).guard->fence_lock.size, FENCE_MAX);
     memcpy(name + FENCE_MAX, "n:1", 3);
-    says(TRY(set, .fence = slice_of(name, FENCE_MAX + 3)), "Coord-Fence", "must be LOCK:TOKEN");
+    says(TRY(set, .fence = slice_of(name, FENCE_MAX + 3)), "Coord-Fence", "must be NAME:TOKEN");
 }
 
 static void a_fence_goes_with_writes_only(void **state)

@@ -196,7 +196,10 @@ static void overlap_cancel_running_ends_it_first(void **state)
     put(world, "{\"schedule\":\"s\",\"queue\":\"q\",\"every\":\"10s\",\"overlap\":\"cancel_running\","
                "\"paused\":true}");
     pass(world, 20 * SECOND);
-    assert_true(has_task(world, 1, "cancelled") && has_task(world, 2, "ready"));
+    assert_true(has_task(world, 1, "cancelled") && has_task(world, 2, "blocked"));
+    coord_world_do(world, "queue.cancel", "{\"queue\":\"q\",\"id\":\"1\",\"assume_dead\":true}");
+    pass(world, SECOND);
+    assert_true(has_task(world, 2, "ready"));
     counts(world, 2, 2, 0);
 }
 

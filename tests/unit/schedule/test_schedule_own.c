@@ -138,7 +138,10 @@ static void cancel_running_comes_to_its_end(void **state)
     pass(world, 34 * SECOND);
     assert_true(has_task(world, 1, "claimed"));
     pass(world, SECOND);
-    assert_true(has_task(world, 1, "cancelled") && has_task(world, 2, "ready"));
+    assert_true(has_task(world, 1, "cancelled") && has_task(world, 2, "blocked"));
+    coord_world_do(world, "queue.cancel", "{\"queue\":\"q\",\"id\":\"1\",\"assume_dead\":true}");
+    pass(world, SECOND);
+    assert_true(has_task(world, 2, "ready"));
 }
 
 static void at_level_1_it_does_not(void **state)
