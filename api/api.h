@@ -103,6 +103,8 @@ void api_tick(struct api *api);
 
 /* Replaces the admin tokens and sends NOTICE_ADMIN to the node. */
 void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX]);
+/* Replaces the tokens that may only read the metrics. */
+void api_set_metrics_tokens(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX]);
 /* Stops accepting connections, waits up to `limit_ms` for responses to be written, and ends the threads.
  * The node must already have responded to every call that it took. */
 void api_stop(struct api *api, uint64_t limit_ms);

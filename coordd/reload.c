@@ -3,6 +3,7 @@
 #include "api/call/boottime.h"
 #include "coordd/credentials/admin_tokens.h"
 #include "coordd/credentials/api_tls.h"
+#include "coordd/credentials/metrics_token.h"
 #include "coordd/process/limits.h"
 #include "coordd/process/log.h"
 #include "coordd/process/suspending.h"
@@ -50,6 +51,7 @@ void reload(const struct config *config, struct secret_set *admin_tokens, struct
         api_limit(api, &client);
         suspending_resume_reads(node, config->data_dir);
         suspending_configure(node, &latest);
+        metrics_token_reload(api);
         const char *admin = reload_admin(admin_tokens, api);
         const char *tls = !config->tls_cert ? "none" : api_tls_reload(api) ? "certificates" : "as before";
         bool peer_keys = peers_reload(node_peers(node), error, sizeof error);
@@ -70,6 +72,7 @@ void reload_changed_files(struct secret_set *admin_tokens, struct node *node, st
 {
     if (secret_set_tick(admin_tokens, boottime_ms(), true)) publish_admin(admin_tokens, api);
     peers_watch_secrets(node_peers(node), boottime_ms(), node_shares_cluster_secret(node));
+    metrics_token_tick(api);
     api_tls_tick(api);
     peers_watch_certificates(node_peers(node));
 }

@@ -11,6 +11,7 @@
 #include "api/call/release.h"
 #include "base/check.h"
 #include "base/resource.h"
+#include "coord/access/metrics_access.h"
 #include "coord/codec/record_bounds.h"
 #include "coord/grant/grant.h"
 #include "coord/primitive/backup.h"
@@ -260,6 +261,9 @@ bool call_prepare(struct exchange *exchange, struct call *call, const struct req
         problem->outcome = OUTCOME_ROUTE_NOT_FOUND;
         return false;
     }
+    if (call->request.operation == &operation_metrics_read)
+        call->request.caller =
+            caller_for_metrics(call->request.caller, dispatcher_of(exchange)->shared->admin);
     /* The access check for a page is exempt from the limits, so that an overloaded node can be monitored. */
     if (!call->request.page && !prepare_operation(exchange, call, info, problem)) return false;
     exchange->operation = call->request.operation;

@@ -17,7 +17,7 @@ struct admin {
     struct digests {
         size_t count;
         uint8_t list[ADMIN_TOKENS_MAX][SHA256_DIGEST_LENGTH];
-    } tokens;
+    } tokens, metrics_tokens;
 };
 
 struct admin *admin_new(void)
@@ -41,20 +41,31 @@ static bool has_digest(const struct digests *digests, const uint8_t *digest)
     return found;
 }
 
-void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX])
+static void set_digests(struct admin *admin, struct digests *digests,
+                        const struct slice tokens[ADMIN_TOKENS_MAX])
 {
     struct digests next = {0};
     for (size_t i = 0; i < ADMIN_TOKENS_MAX; i++)
         if (tokens[i].size) SHA256(tokens[i].data, tokens[i].size, next.list[next.count++]);
     pthread_rwlock_wrlock(&admin->lock);
-    admin->tokens = next;
+    *digests = next;
     pthread_rwlock_unlock(&admin->lock);
 }
 
-static bool is_admin(struct admin *admin, const uint8_t *digest)
+void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX])
+{
+    set_digests(admin, &admin->tokens, tokens);
+}
+
+void admin_set_metrics_tokens(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX])
+{
+    set_digests(admin, &admin->metrics_tokens, tokens);
+}
+
+static bool is_among(struct admin *admin, const struct digests *digests, const uint8_t *digest)
 {
     pthread_rwlock_rdlock(&admin->lock);
-    bool is = has_digest(&admin->tokens, digest);
+    bool is = has_digest(digests, digest);
     pthread_rwlock_unlock(&admin->lock);
     return is;
 }
@@ -94,13 +105,20 @@ const struct caller *caller_of(struct slice authorization, struct slice certific
     while (token.size && token.data[0] == ' ') token = slice_skip(token, 1);
     uint8_t *digest = arena_alloc(arena, ACCESS_DIGEST_SIZE);
     digest_cache_hash(cache, token, digest);
-    *caller = is_admin(admin, digest)
+    *caller = is_among(admin, &admin->tokens, digest)
                   ? (struct caller){.kind = CALLER_ADMIN, .key = slice_of(digest, ADMIN_ID_SIZE)}
                   : (struct caller){.kind = CALLER_TOKEN, .key = slice_of(digest, ACCESS_DIGEST_SIZE)};
     /* The access tokens that coordd creates have no dots. */
     if (caller->kind == CALLER_TOKEN && token.size && memchr(token.data, '.', token.size))
         caller->jwt = arena_copy(arena, token);
     return caller;
+}
+
+const struct caller *caller_for_metrics(const struct caller *caller, struct admin *admin)
+{
+    static const struct caller server = {.kind = CALLER_ADMIN};
+    bool has_token = caller && caller->kind == CALLER_TOKEN && caller->key.size == ACCESS_DIGEST_SIZE;
+    return has_token && is_among(admin, &admin->metrics_tokens, caller->key.data) ? &server : caller;
 }
 
 const struct caller *caller_of_sasl(struct slice name, struct slice certificate, struct arena *arena)

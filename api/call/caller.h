@@ -11,19 +11,23 @@
 
 enum { ADMIN_TOKENS_MAX = 2 };
 
-/* The admin tokens that this node accepts. They can be replaced while requests are being served. */
+/* The admin tokens and metrics tokens that this node accepts. They can be replaced while requests are being served. */
 struct admin;
 struct admin *admin_new(void);
 void admin_free(struct admin *admin);
 struct admin_ids admin_ids(struct admin *admin);
 /* Empty tokens are ignored. */
 void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX]);
+void admin_set_metrics_tokens(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX]);
 
 /* Identifies the caller by `authorization` ("Bearer TOKEN") or, if its `data` is NULL, by the name in the
  * client's certificate, which may be empty. A call can outlive its request, so the result refers to
  * neither. */
 const struct caller *caller_of(struct slice authorization, struct slice certificate, struct admin *admin,
                                struct digest_cache *cache, struct arena *arena);
+/* Returns the caller of a request that only reads the metrics. The node itself reads them for a metrics token, which
+ * is an unknown token in any other request. */
+const struct caller *caller_for_metrics(const struct caller *caller, struct admin *admin);
 /* Identifies a client that has logged in with SASL. `name` has no zero byte, and `certificate` may be empty. */
 const struct caller *caller_of_sasl(struct slice name, struct slice certificate, struct arena *arena);
 /* Returns the number under which quotas and fair queues count a caller, or 0 if its address counts instead. A SASL

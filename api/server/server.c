@@ -166,6 +166,11 @@ void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX])
     notify_admins(api);
 }
 
+void api_set_metrics_tokens(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX])
+{
+    admin_set_metrics_tokens(api->shared.admin, tokens);
+}
+
 struct api_tls_trouble api_tls_trouble(struct api *api)
 {
     struct api_tls_trouble trouble = {0};

@@ -27,7 +27,7 @@ struct config {
     const char *zookeeper_keytab, *zookeeper_principal, *zookeeper_principal_strip;
     uint64_t zookeeper_timeout_min_ms, zookeeper_timeout_max_ms, zookeeper_request_mb;
     const char *tls_cert, *tls_key, *tls_client_ca, *tls_client_auth;
-    const char *admin_token_file, *second_admin_token_file, *accept_access_gap;
+    const char *admin_token_file, *second_admin_token_file, *metrics_token_file, *accept_access_gap;
     const char *cluster_secret_file, *second_cluster_secret_file, *peer_cert, *peer_key, *peer_ca;
     uint64_t log_keep_mb, heartbeat_ms, election_timeout_ms, api_threads, connections_max,
         connections_per_address, streams_max, idle_timeout_ms, client_connections_max, client_waiting_max,

@@ -4,6 +4,7 @@
 #include "coord/primitive/cluster.h"
 #include "coord/primitive/diagnosis/symptom.h"
 #include "coordd/credentials/api_tls.h"
+#include "coordd/credentials/metrics_token.h"
 #include "coordd/peers/peers.h"
 #include "coordd/process/limits.h"
 
@@ -17,7 +18,7 @@ static void check_credentials(struct symptom_report *report, struct arena *arena
                               const struct secret_set *admin, const struct peers *peers)
 {
     const struct secret_set *cluster = peers_secrets(peers);
-    const char *errors[] = {admin->watch.error, cluster->watch.error, api_tls_error(),
+    const char *errors[] = {admin->watch.error, cluster->watch.error, metrics_token_error(), api_tls_error(),
                             peers_certificate_error(peers)};
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++)
         if (*errors[i])

@@ -31,9 +31,9 @@ static const char help[] =
     "  POST /v1/sandbox/drain?queues=NAME      Skip the waits of ready tasks, and report remaining work\n"
     "  POST /v1/sandbox/outage?for=DURATION    Reject requests with 503; for=0 ends the outage\n\n"
     "  --listen HOST:PORT    Address of the HTTP API (default: $COORDD_LISTEN, or 127.0.0.1:7400)\n\n"
-    "The other flags of `coordd serve` are accepted too, except --suspend and those for a data directory,\n"
-    "a file of settings or a cluster. Other COORDD_* variables are ignored. Any Host header is accepted\n"
-    "unless --hosts is set.\n";
+    "The other flags of `coordd serve` are accepted too, except --suspend, --metrics-token-file and those\n"
+    "for a data directory, a file of settings or a cluster. Other COORDD_* variables are ignored. Any Host\n"
+    "header is accepted unless --hosts is set.\n";
 
 /* Returns the first flag that would tie the sandbox to real data or to other nodes, or NULL. */
 static const char *find_forbidden_flag(int argc, char **argv)
@@ -69,8 +69,9 @@ static bool read_config(struct config *config, int argc, char **argv, char *erro
     fixture_detect();
     ignore_variables();
     if (!config_read(config, argc, argv, error, error_size)) return false;
-    if (config->suspend) {
-        snprintf(error, error_size, "a sandbox does not accept --suspend; use coordd serve");
+    if (config->suspend || config->metrics_token_file) {
+        snprintf(error, error_size, "a sandbox does not accept %s; use coordd serve",
+                 config->suspend ? "--suspend" : "--metrics-token-file");
         return false;
     }
     if (!*config->hosts) config->hosts = "*"; /* CI reaches a service container by its name. */

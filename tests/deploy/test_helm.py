@@ -109,6 +109,10 @@ def test_the_pods_form_a_cluster_and_the_job_backs_it_up(api, tmp_path, release,
         until(lambda: execute(pod, *hook).returncode == 0, "a node can stop", 120)
         assert "production" in execute(pod, "coordd", "status").stdout
         assert execute(pod, "coordd", "call", "lock.list", COORDD_TOKEN_FILE="").returncode == (4 if release == "coordd" else 0)
+        if release == "coordd":
+            (tmp_path / "header").write_text(f"Authorization: Bearer {(tmp_path / 'metrics-token').read_text()}")
+            assert [run("curl", "-so/dev/null", "-w%{http_code}", "--cacert", tmp_path / "clients.pem", f"-H@{tmp_path}/header",
+                        f"https://localhost:{port}/{path}") for path in ("metrics", "v1/locks")] == ["200", "401"]
         done = execute(job, "coordd", *(argument.replace("/backups", str(tmp_path)) for argument in job["args"]))
         assert done.returncode == 0 and len(list(tmp_path.glob("*.backup"))) == 1, done.stderr
         if "zookeeper" in values:
@@ -199,7 +203,7 @@ def test_all_pods_meet_the_restricted_security_standard(api, tmp_path):
         api.kubectl("create", "--dry-run=server", "--warnings-as-errors", "-f", tmp_path / "plain.yaml")
 
 
-def test_monitoring_selects_the_nodes_and_has_every_alert(api):
+def test_monitoring_selects_the_nodes_and_has_every_alert(api, tmp_path):
     for kind in ("ServiceMonitor", "PrometheusRule"):  # These definitions accept any field, unlike the operator's.
         plural, schema = f"{kind.lower()}s", {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
         api("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
@@ -208,13 +212,22 @@ def test_monitoring_selects_the_nodes_and_has_every_alert(api):
                      "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
         api.until(lambda plural=plural: plural in api.kubectl("api-resources"), f"{kind} is served")
     alerts = TOP / "deploy" / "monitoring" / "alerts.yml"
-    install(api, "watched", "monitoring.serviceMonitor=true,monitoring.tokenSecret=scraper",
-            f"--set-file=monitoring.rules={alerts}")
+    helm(api, "install", "watched", released_deploy(tmp_path) / "helm" / "coordd", "--set=image=old,monitoring.serviceMonitor=true")
+    install(api, "watched", "label=new", "--reset-then-reuse-values", f"--set-file=monitoring.rules={alerts}")
     monitor, service = get(api, "servicemonitor", "coordd-watched")["spec"], get(api, "service", "coordd-watched-nodes")
     assert monitor["selector"]["matchLabels"].items() <= service["metadata"]["labels"].items()
     assert {port["name"]: port["port"] for port in service["spec"]["ports"]}[monitor["endpoints"][0]["port"]] == 7400
     rules = get(api, "prometheusrule", "coordd-watched")["spec"]
     assert json.dumps(rules).count('"alert":') == alerts.read_text().count("- alert:")
+    assert monitor["endpoints"][0]["authorization"]["credentials"] == {"name": "coordd-watched", "key": "metrics-token"}
+    secret = get(api, "secret", "coordd-watched")["data"]
+    assert len(secret["metrics-token"]) > 40 and secret["metrics-token"] != secret["admin-token"]
+    install(api, "watched", "monitoring.serviceMonitor=true,monitoring.tokenSecret=scraper")
+    assert "scraper" in str(get(api, "servicemonitor", "coordd-watched")["spec"])
+    assert get(api, "secret", "coordd-watched")["data"] == secret
+    api.kubectl("patch", "secret", "coordd-watched", "-p", '{"data": {"metrics-token": null}}')
+    install(api, "watched", "monitoring.serviceMonitor=true")
+    assert get(api, "secret", "coordd-watched")["data"]["metrics-token"] != secret["metrics-token"]
 
 
 def test_the_manifest_is_generated_from_the_chart(tmp_path):
@@ -231,7 +244,7 @@ def test_the_released_chart_can_be_upgraded(api, tmp_path, flag):
     install(api, flag, "commonLabels.team=a,podLabels.tier=b", f"--{flag}")
     spec = get(api, "statefulset", f"coordd-{flag}")["spec"]
     assert spec["minReadySeconds"] == 35 and "topologySpreadConstraints" not in spec["template"]["spec"]
-    assert get(api, "secret", f"coordd-{flag}")["data"] == secret and not may_init(api, f"coordd-{flag}")
+    assert get(api, "secret", f"coordd-{flag}")["data"].items() >= secret.items() and not may_init(api, f"coordd-{flag}")
 
 
 @pytest.mark.parametrize("release, values, step", [
@@ -247,8 +260,8 @@ def test_an_upgrade_that_skips_its_step_changes_no_pod(api, tmp_path, release, v
 
 
 @pytest.mark.parametrize("values, remedy", [
-    ("monitoring.serviceMonitor=true", "metrics-token coordd-metrics"),
-    ("monitoring.serviceMonitor=true,accessControl=false,settings.ACCEPT_ACCESS_GAP=http", ""),
+    ("monitoring.serviceMonitor=true,existingSecret=mine", "metrics-token coordd-metrics"),
+    ("monitoring.serviceMonitor=true,existingSecret=mine,accessControl=false,settings.ACCEPT_ACCESS_GAP=http", ""),
     ("accessControl=false,settings.accept-access-gap=", "accept that with"),
     ("accessControl=false,settings.tls-client-auth=required", "")])
 def test_the_chart_rejects_what_the_nodes_would_reject(api, values, remedy):
@@ -298,13 +311,13 @@ def test_an_upgrade_after_deleting_the_statefulset_replaces_all_pods_together(ap
     helm(api, "install", "stopped", released_deploy(tmp_path) / "helm" / "coordd", "--set=image=old,settings.max-level=9")
     with Component("kube-controller-manager", api, "--controllers=statefulset,garbagecollector"):
         api.until(lambda: listed("pod", "spec.containers[0].image") == ["old"] * 3, "the old pods exist")
-        kept = listed("pvc", "metadata.uid"), listed("secret", "data")
+        kept = listed("pvc", "metadata.uid"), listed("secret", "data.cluster-secret")
         api.kubectl("delete", "statefulset", "coordd-stopped", "--cascade=foreground")
         assert not listed("pod", "metadata.name")
         install(api, "stopped", "settings.max-level=", "--reset-then-reuse-values")
         api.until(lambda: listed("pod", "spec.containers[0].image") == ["coordd"] * 3, "the new pods exist")
     assert "COORDD_MAX_LEVEL" not in listed("pod", "spec.containers[0].env[*].name")
-    assert len(kept[0]) == 4 and (listed("pvc", "metadata.uid"), listed("secret", "data")) == kept
+    assert len(kept[0]) == 4 and (listed("pvc", "metadata.uid"), listed("secret", "data.cluster-secret")) == kept
 
 
 def test_the_manifests_apply_over_the_released_ones(api, tmp_path):

@@ -48,7 +48,34 @@ def test_only_the_removal_of_an_admin_token_ends_streams(tmp_path):
         stream.close()
 
 
+def test_the_metrics_token_reads_only_the_metrics(tmp_path):
+    def status(token, path, method="GET"):
+        return node.request(method, path, headers=bearer(token))[0]
+
+    first, second, file = "the-first-metrics-token", "the.second.metrics-token", tmp_path / "metrics"
+    (tmp_path / "admin").write_text(OLD)
+    file.write_text(first + "\n")
+    with Node(tmp_path, "--admin-token-file", "admin", "--metrics-token-file", "metrics") as node:
+        until(lambda: accepted(node) == [OLD], "access control is on")
+        assert [status(first, path) for path in ("/metrics", "/v1/stats", "/v1/capacity")] == [200] * 3
+        assert {status(first, f"/v1/{path}") for path in ("kv", "auth/me", "snapshot", "clients")} == {401}
+        assert status(first, "/v1/auth", "DELETE") == status(second, "/metrics") == status("", "/metrics") == 401
+        file.write_text(second)
+        until(lambda: status(second, "/metrics") == 200, "the node has read the changed file", pause_s=0.1)
+        assert status(first, "/metrics") == 200, "the scraper may not have the new token yet"
+        file.write_text("short")
+        reload(node)
+        assert (status("short", "/metrics"), status(second, "/metrics")) == (401, 200)
+        file.unlink()
+        reload(node)
+        assert status(first, "/metrics") == status(second, "/metrics") == 401
+        assert node.stop() == 0
+        assert accepted(node.start()) == [OLD]
+        assert first not in node.log_text()
+
+
 @pytest.mark.parametrize("token, flags, refusal", [
+    (OLD, ["--metrics-token-file", "short"], "--metrics-token-file short is short"),
     ("x" * 15, [], "--admin-token-file admin is short"),
     (OLD, ["--second-admin-token-file", "short"], "--second-admin-token-file short is short"),
     (OLD, ["--peer-listen", "127.0.0.1:0"], "needs a protected peer port"),

@@ -24,7 +24,7 @@ SETTINGS = {
     "Node": "name data-dir listen config label socket-mode hosts ui",
     "Cluster": "initial-cluster join peer-listen advertise-peer observer leader-priority repair suspend max-level "
                "log-keep-mb heartbeat-ms election-*",
-    "Security": "tls-* *admin-token-file accept-access-gap *cluster-secret-file peer-*",
+    "Security": "tls-* *-token-file accept-access-gap *cluster-secret-file peer-*",
     "etcd API": "etcd-*",
     "ZooKeeper protocol": "zookeeper-*",
     "Capacity": "api-threads connections-* streams-* client-* idle-timeout",

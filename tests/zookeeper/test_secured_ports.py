@@ -50,6 +50,7 @@ SETUPS = [
     Setup("ca required plain-etcd plain-zookeeper", EVERYTHING, "etcd,zookeeper"),
     Setup("ca required plain-etcd etcd-users plain-zookeeper sasl", EVERYTHING),
     Setup("admin", EVERYTHING),
+    Setup("admin metrics-token", (KEYS, ZNODES)),  # The metrics name locks.
     Setup("admin ca turned-off", EVERYTHING),
     Setup("admin network turned-off", EVERYTHING, "http,etcd,zookeeper"),
     Setup("admin ca etcd-users acls", EVERYTHING),
@@ -136,6 +137,10 @@ def secure(node: ThreePorts, setup: Setup, accepted: str) -> None:
     if "network" in measures:
         use_network(node, *RESPONSES)
     node.token = "made-up" * ("forged-token" in measures)
+    if "metrics-token" in measures:
+        node.token = "a-token-for-the-metrics"
+        (node.directory / "metrics").write_text(node.token)
+        node.flags += ["--metrics-token-file", "metrics"]
     node.flags += ["--accept-access-gap", accepted] * bool(accepted)
     node.start()
     if "turned-off" in measures:

@@ -86,5 +86,6 @@ monitoring:
   rules: ""
   # The labels by which your Prometheus selects these objects.
   labels: {}
-  # Required with access control: a Secret whose key "token" may read /metrics. `operate.sh NAME metrics-token SECRET` creates it.
+  # A Secret whose key "token" may read /metrics. By default, the chart generates a token, unless you set existingSecret.
+  # `operate.sh NAME metrics-token SECRET` creates such a Secret.
   tokenSecret: ""

@@ -27,6 +27,7 @@
     {{- $_ := merge $data (dict "peers.pem" $peers.Cert "peer.pem" $peer.Cert "peer.key" $peer.Key) }}
     {{- range $file, $content := $data }}{{ $_ := set $data $file (b64enc $content) }}{{ end }}
   {{- end }}
+  {{- if not (get $data "metrics-token") }}{{ $_ := set $data "metrics-token" (randAlphaNum 43 | b64enc) }}{{ end }}
   {{- $_ := set .Values "secretData" $data }}
 {{- end }}
 {{- toJson .Values.secretData }}
@@ -48,7 +49,7 @@
           name: {{ include "coordd.secret" . }}
           optional: true
           items:
-            {{- range list "cluster-secret" "cluster-secret.next" "admin-token" "admin-token.next" }}
+            {{- range list "cluster-secret" "cluster-secret.next" "admin-token" "admin-token.next" "metrics-token" }}
             - {key: {{ . }}, path: {{ . }}}
             {{- end }}
       {{- range $port, $ca := dict "tls" "clients.pem" "peer" "peers.pem" }}

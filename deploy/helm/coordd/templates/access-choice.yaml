@@ -6,7 +6,7 @@
   {{- $ports := list "http" (and .Values.etcd "etcd") (and .Values.zookeeper "zookeeper") | compact | join "\\," }}
   {{- fail (printf "with accessControl=false, every client that reaches a node has full access, even to data that etcd's users or ZooKeeper's ACLs protect. Set accessControl=true after your clients have tokens, or accept that with --set 'settings.accept-access-gap=%s'" $ports) }}
 {{- end }}
-{{- if and $hasToken .Values.monitoring.serviceMonitor (not .Values.monitoring.tokenSecret) }}
+{{- if and $hasToken .Values.existingSecret .Values.monitoring.serviceMonitor (not .Values.monitoring.tokenSecret) }}
   {{- $name := include "coordd.name" . }}
-  {{- fail (printf "with access control, Prometheus needs a token. Add --set monitoring.tokenSecret=%s-metrics, and create that Secret while the cluster is running: bash deploy/kubernetes/operate.sh -n %s %s metrics-token %s-metrics" $name .Release.Namespace $name $name) }}
+  {{- fail (printf "with access control, Prometheus needs a token, and with existingSecret the chart generates none. Add --set monitoring.tokenSecret=%s-metrics, and create that Secret while the cluster is running: bash deploy/kubernetes/operate.sh -n %s %s metrics-token %s-metrics" $name .Release.Namespace $name $name) }}
 {{- end }}

@@ -15,8 +15,10 @@ spec:
       {{- if .Values.tls }}
       tlsConfig: {serverName: {{ $name }}, ca: {secret: {{ include "coordd.ca" . }}}}
       {{- end }}
-      {{- with .Values.monitoring.tokenSecret }}
-      authorization: {credentials: {name: {{ quote . }}, key: token}}
+      {{- if .Values.monitoring.tokenSecret }}
+      authorization: {credentials: {name: {{ quote .Values.monitoring.tokenSecret }}, key: token}}
+      {{- else if not .Values.existingSecret }}
+      authorization: {credentials: {name: {{ $name }}, key: metrics-token}}
       {{- end }}
 {{- end }}
 {{- with .Values.monitoring.rules }}

@@ -14,6 +14,7 @@
   {{- $_ := set $settings (print . "-file") (print "/etc/coordd/" .) }}
   {{- if not (hasKey $.Values.settings (print . "-file")) }}{{ $_ := set $settings (print "second-" . "-file") (print "/etc/coordd/" . ".next") }}{{ end }}
 {{- end }}
+{{- if not .Values.existingSecret }}{{ $_ := set $settings "metrics-token-file" "/etc/coordd/metrics-token" }}{{ end }}
 {{- if .Values.tls }}
   {{- $files := dict "tls-cert" "tls.pem" "tls-key" "tls.key" "tls-client-ca" "clients.pem" "peer-cert" "peer.pem" "peer-key" "peer.key" "peer-ca" "peers.pem" }}
   {{- range $setting, $file := $files }}{{ $_ := set $settings $setting (print "/etc/coordd/" $file) }}{{ end }}
