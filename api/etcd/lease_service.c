@@ -4,6 +4,7 @@
 #include "api/etcd/rpc.h"
 
 #include "base/memory.h"
+#include "coord/access/etcd_users.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/lease/lease_clock.h"
 
@@ -62,6 +63,7 @@ static void grant(struct rpc *rpc, const void *message)
         struct call *call = rpc_call_new(rpc, operation_lease_create);
         struct lease_create_args *args = call->request.args;
         args->ttl_ms = (uint64_t)(request->ttl < TTL_MIN_S ? TTL_MIN_S : request->ttl) * 1000;
+        args->owner = SLICE(ETCD_LEASE_OWNER);
         args->alias = (uint64_t)request->id;
         rpc_submit(rpc, call, granted, (void *)request);
     }

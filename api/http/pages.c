@@ -73,7 +73,7 @@ const char *page_check_ready(struct page_request *request)
         return unhealthy(request, OUTCOME_STARTING,
                          view->unavailable ? view->unavailable : "the node is starting");
     const char *reason = page_check_live(request);
-    if (reason || view->ready) return reason;
+    if (reason || (view->ready && !view->unavailable)) return reason;
     if (view->unavailable) return unhealthy(request, OUTCOME_NODE_UNAVAILABLE, view->unavailable);
     return unhealthy(request, OUTCOME_NO_LEADER, "the node cannot serve linearizable requests");
 }

@@ -11,7 +11,7 @@
 static bool is_essential(const struct operation *operation)
 {
     return codes_contain("guarded wait.cancel wait.take lease.session lease.silent lease.heard "
-                         "lease.dormant auth.begin auth.admins auth.me cluster.get",
+                         "lease.dormant auth.begin auth.admins auth.protected auth.me cluster.get",
                          operation->name);
 }
 

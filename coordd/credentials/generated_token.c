@@ -24,7 +24,7 @@ static bool needs_token(const struct config *config)
 {
     struct port_settings settings = config_ports(config);
     const struct port_addresses *http = &settings.ports[PORT_HTTP];
-    return !config->accept_access_gap &&
+    return !(config->accept_access_gap && *config->accept_access_gap) &&
            (http->remote_plain || (http->remote_tls && !settings.requires_certificate));
 }
 

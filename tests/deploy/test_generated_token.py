@@ -63,6 +63,13 @@ def test_a_node_that_needs_no_token_generates_none(tmp_path: Path, reason: str) 
         assert reason == "certificates" or status(node) == (401 if reason == "own token" else 201)
 
 
+def test_an_empty_variable_accepts_no_gap(tmp_path: Path) -> None:
+    node = container(tmp_path)
+    node.environment = VARIABLES | {"COORDD_ACCEPT_ACCESS_GAP": ""}
+    with listening(node):
+        assert status(node) == 401 and (node.data / ".admin-token").exists()
+
+
 def test_a_node_with_data_generates_none(tmp_path: Path) -> None:
     with Node(tmp_path) as node:
         assert status(node) == 201

@@ -185,7 +185,8 @@ def test_renewing_and_attaching_need_write_permission_on_all_keys_of_the_lease(o
     anonymous = node.gateway()
     add_user(anonymous, "app", prefix_range(b"b/"), {"key": b"b/2"}, {"key": b"d", "range_end": b"d" * 4116},
              {"key": b"f"}, {"key": b"x", "range_end": b"\0"})
-    early = anonymous.grant()
+    early, with_lock = anonymous.grant(), anonymous.grant()
+    assert native(node, None, "POST", f"/v1/locks/a/acquire?lease=L{with_lock:x}")[0] == 201
     add_root(anonymous)
     root, app = login(node, "root"), login(node, "app")
     lease = root.grant() if has_owner else early
@@ -197,8 +198,8 @@ def test_renewing_and_attaching_need_write_permission_on_all_keys_of_the_lease(o
         assert outcome(app, "Lock", name=b"b", lease=lease) == DENIED
         root.put(key)
     assert renewal(root, app.grant()) == "ok"
-    assert native(node, None, "POST", f"/v1/locks/b/acquire?lease=L{early:x}")[0] == 201
-    assert renewal(root, early) == DENIED
+    assert native(node, None, "POST", f"/v1/locks/b/acquire?lease=L{early:x}")[0] == 401
+    assert renewal(root, with_lock) == DENIED
 
 
 def test_root_has_no_right_beyond_the_etcd_api(guarded, root):

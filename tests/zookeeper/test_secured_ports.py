@@ -12,10 +12,12 @@ from typing import NamedTuple
 import pytest
 
 from tests.etcd.client import EtcdError
+from tests.etcd.servers import EtcdCluster
 from tests.etcd.users import add_root, login
 from tests.support import mcp
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority
+from tests.support.cluster import STEADY, Cluster
 from tests.support.document import Api, situation
 from tests.support.etcd_access import ADMIN, as_admin
 from tests.support.node import Client, Node, read_answer, until
@@ -61,6 +63,8 @@ SETUPS = [
     Setup("admin sasl", (ZNODES,), "http", ("/znodes/*", "read")),
     Setup("admin etcd-users", (KEYS,), "", ("/locks/*", "read")),
     Setup("admin etcd-users", (KEYS,), "http,etcd", ("*", "read use manage operate")),
+    Setup("admin etcd-users", (KEYS,), "http", ("/leases/*", "read manage")),
+    Setup("admin etcd-users acls", (KEYS, ZNODES), "http", ("/events", "read")),
     Setup("admin acls", (ZNODES,), "http", ("/znodes/*", "read")),
     Setup("admin sasl", (ZNODES,), "http,etcd", ("/cluster/backup", "operate")),
 ]
@@ -262,7 +266,9 @@ def test_an_operator_administers_through_the_socket_and_resets_the_password(own_
     assert anonymous(node, "GET", "/v1/snapshot") == 401
     until(lambda: "backup_denied" in problems(node), "the denied backup is reported", pause_s=0.1)
 
-    assert node.request("DELETE", "/v1/auth")[0] == 204
+    assert node.stop() == 0
+    node.flags += [*sasl_flags(tmp_path), "--accept-access-gap", "etcd"]
+    assert node.start().request("DELETE", "/v1/auth")[0] == 204
     node.gateway().call("UserChangePassword", name="root", password="a-new-password")
     node.gateway().call("AuthEnable")
     login(node, "root", "a-new-password").put(b"key", b"value")
@@ -341,3 +347,116 @@ def test_the_anonymous_policy_may_cover_znodes_without_acls(own_node: Start, tmp
     assert anonymous(node, "GET", "/v1/znodes/app") == 200
     put_policy(node, "anonymous", "/znodes/app*", "read use")
     assert anonymous(node, "GET", "/v1/znodes/app") == 401
+
+
+@pytest.mark.parametrize("measures", ["acls", "sasl"])
+def test_becoming_root_does_not_open_the_znodes(own_node: Start, tmp_path: Path, planted: Planted, measures: str) -> None:
+    node = secured(own_node, tmp_path, planted, Setup(measures, ()))
+    with pytest.raises(EtcdError, match="--accept-access-gap etcd"):
+        add_root(node.gateway())
+    assert node.stop() == 0
+    node.flags += ["--accept-access-gap", "etcd"]
+    node.start().gateway().call("AuthEnable")
+
+
+@pytest.mark.parametrize("measures, kept", [("etcd-users", "kv"), ("acls", "znodes"), ("sasl", "znodes")])
+def test_earlier_on_expire_actions_spare_protected_data(own_node: Start, tmp_path: Path, planted: Planted, measures: str,
+                                                        kept: str) -> None:
+    def exists(kind: str) -> bool:
+        return node.request("GET", f"/v1/{kind}/{KNOWN}")[0] == 200
+
+    def expire(leases: list[str]) -> None:
+        until(lambda: all(node.request("GET", f"/v1/leases/{lease}")[0] != 200 for lease in leases), "they expire", pause_s=0.1)
+
+    actions = {"kv": {"op": "kv.delete", "key": KNOWN}, "znodes": {"op": "znode.delete", "name": KNOWN, "recursive": True}}
+    node = own_node("--suspend", "lease.expire", kind=ThreePorts, data=shutil.copytree(planted.data, tmp_path / "data"))
+    with Client(node.port) as client:
+        leases = [client.request("POST", "/v1/leases", {"ttl": "3s", "on_expire": [action]})[2]["lease"]
+                  for action in actions.values()]
+    secure(node, Setup(measures, ()), "")
+    await_diagnosis(node)
+    assert node.stop() == 0
+    node.flags.remove("--suspend")
+    node.flags.remove("lease.expire")
+    node.start()
+    expire(leases)
+    assert [kind for kind in actions if exists(kind)] == [kept]
+    expire([as_admin(node, "POST", "/v1/leases", {"ttl": "1s", "on_expire": [actions[kept]]})["lease"]])
+    assert not exists(kept), "a trusted client's later lease runs its actions"
+
+
+def test_the_leases_of_etcd_are_protected_before_they_have_keys(own_node: Start) -> None:
+    node = own_node(kind=ThreePorts)
+    lease = f"/v1/leases/L{node.gateway().grant():x}"
+    add_root(node.gateway())
+    requests = [("GET", lease), ("POST", f"{lease}/renew"), ("DELETE", lease), ("GET", "/v1/watch?prefix=/leases/&since=1"),
+                ("PUT", "/v1/quotas/leases?paths=/leases/&max_bytes=1")]
+    for method, path in requests:
+        with contextlib.closing(node.connection(None)) as connection:
+            connection.request(method, path)
+            assert connection.getresponse().status == 401, (method, path)
+
+
+def test_rows_that_lag_behind_the_protection_do_not_stop_a_start(cluster: ZooKeeperCluster) -> None:
+    cluster.stop("n3")
+    with cluster["n1"].session() as session:
+        session.call(wire.create("/app", acl=PRIVATE))
+    use_network(cluster["n3"], "zookeeper")
+    cluster.restart("n3")
+    until(lambda: anonymous(cluster["n3"], "GET", "/v1/znodes") == 401, "the node has caught up", pause_s=0.1)
+    with cluster["n3"].session() as session:
+        session.call(wire.create("/lock"))
+
+
+def test_a_new_member_with_a_closed_port_sends_its_clients_elsewhere(tmp_path: Path) -> None:
+    with Cluster(tmp_path, 1, *STEADY) as nodes:
+        nodes.make("n2", "--join", nodes.address("n1"))
+        node = nodes["n2"]
+        node.flags = [flag.replace(f"127.0.0.1:{nodes.ports['n2']}", f"0.0.0.0:{nodes.ports['n2']}") for flag in node.flags]
+        nodes.launch("n2")
+        until(lambda: "port_closed" in problems(nodes["n1"]), "the problem is reported", pause_s=0.1)
+        for method, path in ("GET", "/readyz"), ("GET", "/v1/kv"), ("POST", "/v1/locks/a/acquire"):
+            status, _, response = node.request(method, path)
+            assert (status, response["code"]) == (503, "node_unavailable"), path
+        assert "--accept-access-gap http" in response["detail"]
+        assert nodes["n1"].request("POST", "/v1/locks/a/acquire")[0] == 201
+
+
+def test_an_application_recreates_the_last_znode_with_an_acl(own_node: Start) -> None:
+    node = own_node(kind=ThreePorts)
+    with node.session() as session:
+        session.call(wire.create("/app", acl=PRIVATE))
+    assert node.stop() == 0
+    use_network(node, "zookeeper")
+    with node.start().session() as session:
+        session.call(wire.delete("/app"))
+        until(lambda: anonymous(node, "GET", "/v1/znodes") == 200, "the node has noticed", pause_s=0.1)
+        session.call(wire.create("/app", acl=PRIVATE))
+
+
+def test_only_a_trusted_client_continues_an_import_into_a_protected_tree(own_node: Start) -> None:
+    node = own_node(kind=ThreePorts)
+    with node.session() as session:
+        session.call(wire.create("/other", acl=PRIVATE))
+    assert anonymous(node, "POST", "/v1/zookeeper/import?path=/app") == 401
+    number = as_admin(node, "POST", "/v1/zookeeper/import", {"path": "/app"})["id"]
+    acl = [{"permissions": 31, "scheme": "world", "id": "anyone"}]
+    with Client(node.port) as client:
+        assert client.request("POST", "/v1/zookeeper/import/add", {"id": number, "znodes": [{"path": "/app", "acl": acl}]})[0] == 401
+    assert anonymous(node, "POST", f"/v1/zookeeper/import/finish?id={number}") == 401
+    assert anonymous(node, "DELETE", "/v1/zookeeper/import") == 401
+
+
+def test_a_follower_that_lags_changes_no_member(tmp_path: Path) -> None:
+    with EtcdCluster(tmp_path, 3, *STEADY) as nodes:
+        nodes.make_leader("n1")
+        with nodes["n2"].client() as client:
+            assert client.request("GET", "/v1/kv")[0] == 200
+            nodes.pause("n2")
+            for key in range(20):
+                assert nodes["n1"].request("PUT", f"/v1/kv/{key}", "x" * 500_000)[0] == 201
+            add_root(nodes["n1"].gateway())
+            client.send("DELETE", "/v1/cluster/members/n3")
+            nodes.resume("n2")
+            assert client.connection.getresponse().status in (401, 503, 504)  # A slow node may not catch up in time.
+        assert len(nodes["n1"].request("GET", "/v1/cluster")[2]["members"]) == 3

@@ -1,4 +1,4 @@
-/* The operations on access control, policies and access tokens. Their codes are 400 to 413, 418 and 419,
+/* The operations on access control, policies and access tokens. Their codes are 400 to 413, 418, 419 and 435,
  * and access.h describes the rows. The node that receives a request generates the token's secret, and only
  * the digest of the secret reaches the log and the rows (FIELD_SECRET). */
 #include "coord/access/auth.h"
@@ -11,6 +11,7 @@
 #include "coord/access/auth_secrets.h"
 #include "coord/access/etcd_users.h"
 #include "coord/access/rule_set.h"
+#include "coord/gap/protected_since.h"
 #include "coord/journal/journal.h"
 #include "coord/issuer/issuer.h"
 #include "coord/object/object.h"
@@ -626,6 +627,13 @@ static const struct operation operations[] = {
      .args = &node_admins_record,
      .apply = access_admins_report,
      .about = "Records which admin tokens a node accepts."},
+    {.code = PROTECTED_DATA_CODE,
+     .name = "auth.protected",
+     .kind = OPERATION_COMMAND,
+     .level = PROTECTED_DATA_LEVEL,
+     .args = &protected_data_record,
+     .apply = protected_data_store,
+     .about = "Records which kinds of data the leader withholds from clients without credentials."},
 };
 const struct operation *const operation_auth_begin = &operations[OP_BEGIN];
 

@@ -14,6 +14,7 @@
 
 #define ETCD_NAME_PREFIX "etcd:"
 #define ETCD_ROOT ETCD_NAME_PREFIX "root" /* The role with this name has all rights of the etcd API. */
+#define ETCD_LEASE_OWNER "(etcd API)" /* This label marks the leases of etcd's clients, also without users. */
 
 enum { ETCD_NAME_MAX = 250, ETCD_PERMISSIONS_MAX = 10000, PASSWORD_HASH_SIZE = 60 };
 

@@ -49,7 +49,8 @@ static enum protection bypassed(const struct access_facts *facts, enum client_po
     return found;
 }
 
-/* Without access control, the HTTP port would bypass every ACL, so `bypasses_acl` shows whether the tree has one. */
+/* Without access control, the HTTP port would bypass every ACL, so `bypasses_acl` shows whether the tree has one.
+ * Deleting the last such znode exposes nothing, and its application must be able to create it again. */
 static enum closure closure_of(const struct access_facts *facts, enum client_port port)
 {
     const struct port_settings *settings = &facts->settings;
@@ -58,20 +59,28 @@ static enum closure closure_of(const struct access_facts *facts, enum client_por
     if (addresses->tls && settings->client_ca && !settings->requires_certificate)
         return CLOSURE_OPTIONAL_CERTIFICATE;
     bool remote = addresses->remote_plain || (addresses->remote_tls && !settings->requires_certificate);
-    bool has_acls = port == PORT_ZOOKEEPER && facts->bypasses_acl[PORT_HTTP];
+    bool has_acls = port == PORT_ZOOKEEPER && (facts->bypasses_acl[PORT_HTTP] || facts->had_acls);
     return remote && !has_acls ? CLOSURE_NETWORK : CLOSURE_NONE;
+}
+
+unsigned access_gap_protected_data(const struct access_gap *gap)
+{
+    unsigned data = 0;
+    for (enum client_port other = PORT_HTTP; other < CLIENT_PORTS; other++)
+        if (gap->bypassed[other]) data |= served_data[other];
+    return data;
 }
 
 struct access_gap access_gap_find(const struct access_facts *facts, enum client_port port)
 {
-    struct access_gap gap = {.port = port, .access_control = facts->access_control};
+    struct access_gap gap = {
+        .port = port, .access_control = facts->access_control, .open_import = facts->open_import};
     if (facts->settings.ports[port].gap_accepted) return gap;
     gap.closure = closure_of(facts, port);
     if (gap.closure) gap.withheld = DATA_ALL | DATA_STATUS;
-    for (enum client_port other = PORT_HTTP; other < CLIENT_PORTS; other++) {
+    for (enum client_port other = PORT_HTTP; other < CLIENT_PORTS; other++)
         gap.bypassed[other] = bypassed(facts, port, other);
-        if (gap.bypassed[other]) gap.withheld |= served_data[other];
-    }
+    gap.withheld |= access_gap_protected_data(&gap);
     if (facts->may_bypass_acl[port]) gap.undecided = open_data(facts, port) & DATA_ZNODES & ~gap.withheld;
     return gap;
 }
@@ -118,17 +127,17 @@ static const char *remedy_of(const struct access_gap *gap)
 }
 
 static struct slice describe(const struct access_gap *gap, unsigned data, struct slice ports,
-                             struct arena *arena)
+                             const char *precondition, struct arena *arena)
 {
     struct slice cause = describe_cause(gap, data, arena);
     return arena_printf(arena,
-                        "%.*s; %s, or, if only trusted clients can connect, set --accept-access-gap %.*s",
-                        SLICE_ARGS(cause), remedy_of(gap), SLICE_ARGS(ports));
+                        "%.*s; %s%s, or, if only trusted clients can connect, set --accept-access-gap %.*s",
+                        SLICE_ARGS(cause), precondition, remedy_of(gap), SLICE_ARGS(ports));
 }
 
 struct slice access_gap_describe(const struct access_gap *gap, unsigned data, struct arena *arena)
 {
-    return describe(gap, data, slice_text(client_port_names[gap->port]), arena);
+    return describe(gap, data, slice_text(client_port_names[gap->port]), "", arena);
 }
 
 /* The message names the whole value of the setting, so that one more start succeeds. */
@@ -143,8 +152,11 @@ const char *access_gap_refusal(const struct access_facts *facts, bool upgrades, 
         if (refuses || facts->settings.ports[port].gap_accepted)
             buffer_printf(&ports, "%s%s", ports.size ? "," : "", client_port_names[port]);
     }
-    struct slice text =
-        first.withheld ? describe(&first, DATA_ALL, buffer_slice(&ports), arena) : (struct slice){0};
+    const char *precondition = upgrades ? "to lock out no client of the cluster, return to the previous "
+                                          "version, give all clients credentials, and only then "
+                                        : "";
+    struct slice text = first.withheld ? describe(&first, DATA_ALL, buffer_slice(&ports), precondition, arena)
+                                       : (struct slice){0};
     buffer_free(&ports);
     if (text.size && !first.closure)
         text = arena_printf(arena, "the previous version served clients that this one would deny: %.*s",

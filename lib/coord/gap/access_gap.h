@@ -43,6 +43,9 @@ struct access_facts {
     bool anonymous_backups;
     /* With those rights, the port would allow what the ACL of some znode denies, or that is not known yet. */
     bool bypasses_acl[CLIENT_PORTS], may_bypass_acl[CLIENT_PORTS];
+    bool
+        had_acls; /* This process has seen such an ACL for the HTTP port, which may have been deleted since. */
+    uint64_t open_import; /* The import of znodes that was in progress when that ACL appeared, or 0. */
 };
 
 /* Why a port serves nothing at all to clients without credentials. */
@@ -52,10 +55,12 @@ enum closure { CLOSURE_NONE, CLOSURE_NETWORK, CLOSURE_OPTIONAL_CERTIFICATE };
 struct access_gap {
     enum client_port port;
     enum closure closure;
+    bool closed_since_start; /* The cause is then this node's settings, so its clients should fail over. */
     enum protection bypassed[CLIENT_PORTS]; /* The protection of each port whose data this one would serve. */
     unsigned withheld;  /* The kinds of data that clients without credentials do not get. */
     unsigned undecided; /* Further kinds, for which the search for ACLs has not ended. */
     bool access_control;
+    uint64_t open_import;
     /* Only the primitives know what a request concerns, so the node sets this (primitive/gap/request_data.h). */
     unsigned (*data_of_request)(struct apply *apply, const struct operation *operation, const void *args);
 };
@@ -63,6 +68,8 @@ struct access_gap {
 enum protection access_gap_protection(const struct port_settings *settings, enum client_port port);
 /* A port whose gap the operator has accepted withholds nothing. */
 struct access_gap access_gap_find(const struct access_facts *facts, enum client_port port);
+/* Returns the withheld kinds of data that another port protects, whether or not this port is closed. */
+unsigned access_gap_protected_data(const struct access_gap *gap);
 /* Explains why the port withholds some of `data`, and names both remedies. The result ends with a zero byte. */
 struct slice access_gap_describe(const struct access_gap *gap, unsigned data, struct arena *arena);
 /* Returns why a node with these facts must not start, or NULL. A closed port is always a reason. Any other gap is one

@@ -34,6 +34,6 @@ bool gap_admits(struct apply *apply, const struct operation *operation, const vo
     unsigned denied = gap->withheld | gap->undecided;
     if (!denied || !gap_of_caller(apply->rows, apply->caller)) return true;
     denied &= gap->data_of_request(apply, operation, args);
-    return !denied ||
-           apply_reject(apply, OUTCOME_UNAUTHENTICATED, access_gap_describe(gap, denied, apply->arena));
+    enum outcome outcome = gap->closed_since_start ? OUTCOME_NODE_UNAVAILABLE : OUTCOME_UNAUTHENTICATED;
+    return !denied || apply_reject(apply, outcome, access_gap_describe(gap, denied, apply->arena));
 }

@@ -8,7 +8,8 @@
 /* Returns the caller's gap, or NULL if it has none or has a credential that is verified. While access control is off,
  * nothing verifies an access token or a JWT. */
 const struct access_gap *gap_of_caller(struct rows *rows, const struct caller *caller);
-/* Returns the kinds of data to which the object with this path belongs. */
+/* Returns the kinds of data to which the object with this path belongs. Log entries depend on the result for the
+ * paths of commands (protected_since.h), so changing it needs a level. */
 unsigned gap_data_of_path(const struct access_gap *gap, struct slice path);
 /* Returns true if the gap of apply->caller allows the request. Otherwise it responds with an error. */
 bool gap_admits(struct apply *apply, const struct operation *operation, const void *args);

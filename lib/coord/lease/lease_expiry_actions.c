@@ -10,6 +10,8 @@
 #include "coord/access/access_later.h"
 #include "coord/access/configuration_rights.h"
 #include "coord/footprint.h"
+#include "coord/gap/gap_denial.h"
+#include "coord/gap/protected_since.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/lease/lease_clock.h"
@@ -84,12 +86,28 @@ struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *by
     return actions_of(apply->arena, row.operations);
 }
 
+/* An action on a lease could end the keys of that lease. */
+static bool changes_protected_data(struct apply *apply, const struct on_expire *row, uint64_t lease)
+{
+    struct access_gap gap = {.withheld =
+                                 protected_data_after(apply->rows, lease >> LEASE_ENTRY_BITS, row->by)};
+    if (!gap.withheld) return false;
+    struct list list = actions_of(apply->arena, row->operations);
+    const struct action *actions = list.items;
+    for (size_t i = 0; i < list.count; i++)
+        if (gap_hides(&gap, actions[i].path) ||
+            (gap.withheld & DATA_KEYS && slice_starts_with(actions[i].operation, SLICE("lease."))))
+            return true;
+    return false;
+}
+
 bool lease_on_expire_is_authorized(struct apply *apply, uint64_t lease)
 {
     struct key key = key_numbered(KEY_ON_EXPIRE, lease);
     struct on_expire row;
     CHECK(row_get(apply, key_slice(&key), &row_record, &row));
-    return configuration_may_run(apply, row.by, row.operations);
+    return !changes_protected_data(apply, &row, lease) &&
+           configuration_may_run(apply, row.by, row.operations);
 }
 
 /* Queries alone have no effect. They would only let a client store data where it may not write. */
@@ -170,7 +188,10 @@ void lease_expiry_actions_run(struct apply *apply)
         struct lease_done *done = arena_alloc(apply->arena, sizeof *done);
         apply->budget_spent = apply->bytes_moved = 0; /* The actions of each lease have a separate budget. */
         const struct caller *by = configuration_caller(apply, row->by);
-        *done = (struct lease_done){row->lease, row->owner, txn_together(apply, by, row->operations)};
+        struct slice refusal = changes_protected_data(apply, row, row->lease)
+                                   ? SLICE("unauthenticated")
+                                   : txn_together(apply, by, row->operations);
+        *done = (struct lease_done){row->lease, row->owner, refusal};
         event_add(apply, &lease_primitive, LEASE_ON_EXPIRE,
                   arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->lease), done, 0);
     }

@@ -34,6 +34,8 @@ static void a_gap_stops_only_an_upgrade(void **state)
     assert_int_equal(access_gap_find(&facts, PORT_HTTP).withheld, DATA_KEYS);
     assert_null(access_gap_refusal(&facts, false, &arena));
     assert_non_null(strstr(access_gap_refusal(&facts, true, &arena), "--accept-access-gap http,zookeeper"));
+    assert_non_null(
+        strstr(access_gap_refusal(&facts, true, &arena), "give all clients credentials, and only then"));
     arena_free(&arena);
 }
 

@@ -2,9 +2,11 @@
 #include "coordd/node/request/access/open_ports.h"
 
 #include "coord/gap/gap_denial.h"
+#include "coord/gap/protected_since.h"
 #include "coord/primitive/backup.h"
 #include "coord/primitive/gap/request_data.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/writes/proposals.h"
 #include "coordd/process/log.h"
 #include "coordd/watch/watch.h"
 
@@ -69,6 +71,8 @@ static void derive_gaps(struct open_ports *ports)
     for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
         ports->gaps[port] = access_gap_find(&ports->facts, port);
         ports->gaps[port].data_of_request = gap_data_of_request;
+        ports->was_open[port] |= !ports->gaps[port].closure;
+        ports->gaps[port].closed_since_start = !ports->was_open[port];
     }
 }
 
@@ -106,6 +110,9 @@ bool open_ports_allow_start(struct node *node, char *error, size_t error_size)
     struct open_ports *ports = prepared(node);
     bool has_peers = node->cluster.addresses.has_peer_setting;
     if (node->rows && has_peers && level_of(node->rows) == LEVEL_OLDEST) return true;
+    const struct raftlog_found *log = &node->contents.found;
+    ports->survey.may_lag = node->rows && (has_peers || state_mark(node->contents.state).applied <
+                                                            log->base_index + log->entry_count);
     const char *refusal = access_survey_refusal(&ports->survey, node->rows, &ports->facts, &node->turn);
     if (refusal) snprintf(error, error_size, "%s", refusal);
     ports->awaits_members = node->rows && has_peers && access_gap_was_open_at(level_of(node->rows)) &&
@@ -129,7 +136,31 @@ bool open_ports_are_settled(const struct node *node)
     return !node->request.open_ports.awaits_members && !node->request.open_ports.refused;
 }
 
+const char *open_ports_unavailable(const struct node *node)
+{
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++)
+        if (node->request.open_ports.gaps[port].closed_since_start)
+            return "a client port has no protection, so it rejects clients; this node's log names the "
+                   "remedies";
+    return NULL;
+}
+
 /* --- turns --- */
+
+static bool records_protected_data(const struct node *node)
+{
+    return node->leader.term && node->request.session.id && level_of(node->rows) >= PROTECTED_DATA_LEVEL;
+}
+
+/* A leader that has only just started may not know every protection yet, so it removes none unless `is_complete`. */
+static void record_protected_data(struct node *node, bool is_complete)
+{
+    if (!records_protected_data(node)) return;
+    unsigned stored = protected_data_stored(node->rows);
+    struct protected_data data = {access_gap_protected_data(&node->request.open_ports.gaps[PORT_HTTP]) |
+                                  (is_complete ? 0 : stored)};
+    if (data.kinds != stored) proposals_add_own(node, operation_by_code(PROTECTED_DATA_CODE), &data);
+}
 
 void open_ports_turn(struct node *node)
 {
@@ -145,6 +176,10 @@ void open_ports_turn(struct node *node)
         ports->enforced[port] = ports->gaps[port].withheld;
     }
     if (changed) watches_access(node->watches);
+    unsigned kinds = access_gap_protected_data(&ports->gaps[PORT_HTTP]);
+    if (kinds & ~ports->recorded && !records_protected_data(node)) return;
+    if (kinds & ~ports->recorded) record_protected_data(node, false);
+    ports->recorded = kinds;
 }
 
 static void log_change(struct node *node, const struct access_gap *gap)
@@ -174,9 +209,10 @@ void open_ports_tick(struct node *node, struct symptom_report *report, uint64_t 
     struct open_ports *ports = prepared(node);
     announce_protection(node, report);
     if (!open_ports_are_settled(node)) return;
-    collect_protection(node, &ports->facts);
+    bool is_complete = collect_protection(node, &ports->facts);
     access_survey_recheck(&ports->survey, node->rows, &ports->facts);
     derive_gaps(ports);
+    record_protected_data(node, is_complete && !access_survey_is_undecided(&ports->facts));
     if (!node->view.ready)
         return; /* A node that is catching up may not know yet that access control is on. */
     for (const struct access_gap *gap = ports->gaps; gap < ports->gaps + CLIENT_PORTS; gap++) {
@@ -223,15 +259,21 @@ bool open_ports_hold(struct node *node, struct call *call)
 
 /* A follower may not have applied the entry that protects the data yet. etcd's authentication needs users first, and
  * the state machine rejects a command whose node has not heard of them, unless that command is audited. Every
- * change of a znode through the HTTP API is audited, except for the batches of an import. */
+ * change of a znode through the HTTP API is audited, except for the batches of an import. The leader checks a change of
+ * the members without the gap. */
 bool open_ports_need_read_index(struct node *node, const struct call *call)
 {
     const struct caller *caller = call->work.caller;
     if (!caller || !caller->gap || node->settings.ports.ports[caller->gap->port].gap_accepted) return false;
-    bool may_lag = !node->leader.term && call->work.operation->kind == OPERATION_COMMAND &&
-                   !caller->via_etcd &&
-                   (caller->request.size ||
-                    (node->request.authorization.needs_callers && !node->request.authorization.on));
+    const struct authorization *authorization = &node->request.authorization;
+    const struct port_addresses *etcd = &node->settings.ports.ports[PORT_ETCD];
+    bool has_users = authorization->needs_callers && !authorization->on;
+    bool escapes_check = false;
+    if (call->work.operation->kind == OPERATION_COMMAND)
+        escapes_check = caller->request.size || has_users;
+    else if (call->work.operation->kind == OPERATION_CLUSTER)
+        escapes_check = has_users || (!authorization->on && (etcd->plain || etcd->tls));
+    bool may_lag = escapes_check && !node->leader.term && !caller->via_etcd;
     unsigned doubtful = caller->gap->withheld | (may_lag ? DATA_KEYS | DATA_ZNODES : 0);
     return doubtful && (doubtful & data_of(node, call));
 }

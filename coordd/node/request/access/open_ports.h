@@ -16,6 +16,9 @@ struct open_ports {
     struct access_gap gaps[CLIENT_PORTS]; /* The callers of calls and streams point to these. */
     unsigned enforced[CLIENT_PORTS];      /* What each port withheld when the streams were last checked. */
     unsigned logged[CLIENT_PORTS];
+    bool was_open[CLIENT_PORTS];
+    unsigned
+        recorded; /* The protected data that this node has recorded as the leader (coord/gap/protected_since.h). */
     bool awaits_members; /* The node is being upgraded, and does not know the other members' settings yet. */
     bool refused;        /* Those settings have shown a gap, so the process is stopping. */
     bool served_backups; /* At the last check, a port served backups without credentials. */
@@ -35,6 +38,8 @@ void open_ports_turn(struct node *node);
 void open_ports_tick(struct node *node, struct symptom_report *report, uint64_t last_backup_ms);
 /* Whether the node may report that it is ready. */
 bool open_ports_are_settled(const struct node *node);
+/* Returns why clients must use a different node, or NULL. */
+const char *open_ports_unavailable(const struct node *node);
 
 /* Attaches the gap of the call's port to its caller. Returns true if the call was postponed, because the search for
  * ACLs has not ended. */

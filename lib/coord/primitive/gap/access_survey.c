@@ -21,12 +21,19 @@ static bool has_other_data(const struct identity *identity, enum may may)
     return identity->all;
 }
 
+/* Leases, users, quotas and the audit trail name or affect keys and znodes too. */
 static unsigned data_of(const struct identity *identity)
 {
+    static const struct {
+        const char *root;
+        unsigned data;
+    } roots[] = {{"/kv/", DATA_KEYS},   {"/guards/", DATA_KEYS},         {"/leases/", DATA_KEYS},
+                 {"/auth/", DATA_KEYS}, {ZNODE_PREFIX "/", DATA_ZNODES}, {"/quotas/", DATA_ALL},
+                 {"/events", DATA_ALL}};
     unsigned data = 0;
     for (enum may may = MAY_READ; may <= MAY_MANAGE; may++) {
-        if (identity_may_some(identity, may, SLICE("/kv/"))) data |= DATA_KEYS;
-        if (identity_may_some(identity, may, SLICE(ZNODE_PREFIX "/"))) data |= DATA_ZNODES;
+        for (size_t i = 0; i < sizeof roots / sizeof *roots; i++)
+            if (identity_may_some(identity, may, slice_text(roots[i].root))) data |= roots[i].data;
         if (has_other_data(identity, may)) data |= DATA_OTHER;
     }
     return data;
@@ -54,7 +61,7 @@ static bool may_back_up(struct apply *apply, const struct identity *identity)
 /* What a client without credentials can do to znodes through one port. */
 struct reach {
     const struct identity *identity;
-    bool backups;
+    bool backups; /* It can take a backup, or read the names of znodes in the audit trail. */
 };
 
 static bool protects_children(struct slice acl)
@@ -163,8 +170,10 @@ static void survey_port(struct acl_search *search, struct step *step, const stru
                         enum client_port port)
 {
     struct access_facts *facts = step->facts;
-    struct reach reach = {identity, facts->anonymous_backups};
-    uint64_t rights = hash_bytes(HASH_BEGIN, identity->rules) << 3 | 4 | identity->all << 1 | reach.backups;
+    struct reach reach = {identity, facts->anonymous_backups ||
+                                        identity_may(identity, MAY_READ, SLICE("/events"), false)};
+    uint64_t rights =
+        hash_bytes(HASH_BEGIN, identity->rules) << 3 | 4 | (uint64_t)identity->all << 1 | reach.backups;
     if (!depends_on_acls(*facts, port)) {
         *search = (struct acl_search){.next = search->next};
     } else if (search->rights != rights) {
@@ -174,6 +183,10 @@ static void survey_port(struct acl_search *search, struct step *step, const stru
         follow_entry(search, &step->reading, step->entry, reach);
     }
     if (search->running && (!search->found || step->rechecks)) search_step(search, &step->reading, reach);
+    if (port == PORT_HTTP && search->found && !facts->bypasses_acl[port]) {
+        facts->had_acls = true;
+        facts->open_import = znode_totals_of(step->reading.rows).import;
+    }
     facts->bypasses_acl[port] = search->found;
     facts->may_bypass_acl[port] = search->running && !search->found;
 }
@@ -211,6 +224,15 @@ bool access_survey_is_undecided(const struct access_facts *facts)
     return facts->may_bypass_acl[PORT_HTTP] || facts->may_bypass_acl[PORT_ETCD];
 }
 
+/* Users and ACLs are data, so rows that lag cannot show that these two ports have no protection. */
+static struct access_facts without_ports_that_data_protects(struct access_facts facts)
+{
+    for (enum client_port port = PORT_ETCD; port <= PORT_ZOOKEEPER; port++)
+        facts.settings.ports[port] =
+            (struct port_addresses){.gap_accepted = facts.settings.ports[port].gap_accepted};
+    return facts;
+}
+
 const char *access_survey_refusal(struct access_survey *survey, struct rows *rows, struct access_facts *facts,
                                   struct arena *arena)
 {
@@ -224,7 +246,9 @@ const char *access_survey_refusal(struct access_survey *survey, struct rows *row
         access_survey_update(survey, rows, NULL, facts);
     } while (access_survey_is_undecided(facts) &&
              (upgrades || access_gap_find(facts, PORT_ZOOKEEPER).closure));
-    return access_gap_refusal(facts, upgrades, arena);
+    struct access_facts known =
+        survey->may_lag && !upgrades ? without_ports_that_data_protects(*facts) : *facts;
+    return access_gap_refusal(&known, upgrades, arena);
 }
 
 void access_survey_forget(struct access_survey *survey)

@@ -23,6 +23,7 @@ struct acl_search {
 struct access_survey {
     struct acl_search http, etcd;
     bool assumes_access_control; /* The node turns it on before it serves a client. */
+    bool may_lag;                /* At the start, the node's log or its cluster may be ahead of the rows. */
 };
 
 /* Completes `facts`, whose `settings` and `elsewhere` are set. Call it with each entry that has `rights_changed` or

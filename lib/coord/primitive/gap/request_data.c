@@ -10,13 +10,15 @@
 #include "coord/primitive/kv/kv.h"
 #include "coord/primitive/usage/usage.h"
 #include "coord/primitive/znode/znode.h"
+#include "coord/primitive/znode/znode_tree.h"
 #include "coord/watch/watch.h"
 
 /* --- paths --- */
 
-/* A prefix such as "/" or "/k" spans several kinds. */
+/* A prefix such as "/" or "/k" spans several kinds. The leases include those of etcd's clients. */
 static unsigned data_of_prefix(const struct access_gap *gap, struct slice prefix)
 {
+    if (slice_starts_with(prefix, SLICE("/leases/"))) return DATA_KEYS | DATA_OTHER;
     bool has_root = prefix.size > 1 && memchr(prefix.data + 1, '/', prefix.size - 1);
     return has_root ? gap_data_of_path(gap, prefix) : DATA_ALL;
 }
@@ -45,7 +47,8 @@ static unsigned data_of_lease(struct apply *apply, const struct operation *opera
     struct lease_row row;
     if (!(apply->caller->gap->withheld & DATA_KEYS) || !lease_get_stored(apply, lease, &row)) return 0;
     bool shows_or_ends = operation == operation_lease_get || operation == operation_lease_revoke;
-    bool of_etcd = row.alias || slice_starts_with(row.by, SLICE(ETCD_NAME_PREFIX));
+    bool of_etcd = row.alias || slice_is(row.owner, ETCD_LEASE_OWNER) ||
+                   slice_starts_with(row.by, SLICE(ETCD_NAME_PREFIX));
     return of_etcd || (shows_or_ends && has_keys(apply, lease)) ? DATA_KEYS : 0;
 }
 
@@ -71,8 +74,11 @@ static unsigned data_of_scopes(struct apply *apply, const struct operation *oper
     struct watch_request request = {0};
     unsigned data = DATA_OTHER;
     operation->watch(apply->arena, args, &request);
-    for (size_t i = 0; i < request.scope_count; i++)
-        data |= gap_data_of_path(apply->caller->gap, request.scopes[i].path);
+    for (size_t i = 0; i < request.scope_count; i++) {
+        const struct watch_scope *scope = &request.scopes[i];
+        data |= gap_data_of_path(apply->caller->gap, scope->path);
+        if (scope->prefix && slice_starts_with(scope->path, SLICE("/leases/"))) data |= DATA_KEYS;
+    }
     return data;
 }
 
@@ -91,20 +97,29 @@ static unsigned data_of_report(const struct access_gap *gap, const struct operat
                                                                                                  : 0;
 }
 
+static bool continues_open_import(struct apply *apply, const struct operation *operation, const void *args)
+{
+    const struct access_gap *gap = apply->caller->gap;
+    if (!gap->open_import || gap->bypassed[PORT_ZOOKEEPER] != PROTECTION_ACLS) return false;
+    if (is_any_of(operation, "znode.import_abort"))
+        return znode_totals_of(apply->rows).import == gap->open_import;
+    return is_any_of(operation, "znode.import_add znode.import_finish") &&
+           record_number(operation->args, args, "id") == gap->open_import;
+}
+
 /* The exceptions to the operation's path are:
  * - views that show only counts, or that omit what gap_hides. A transaction that writes runs without the gap;
- * - an import that has begun, whose own ACLs must not stop it. */
+ * - an import that has begun before the first ACL, so that its own ACLs do not stop it;
+ * - enabling etcd's authentication, after which root can take a backup. */
 static unsigned data_of_objects(struct apply *apply, const struct operation *operation, const void *args,
                                 bool nested)
 {
     const struct access_gap *gap = apply->caller->gap;
     if (operation->may == MAY_PARTS && operation->watch) return data_of_scopes(apply, operation, args);
-    if (is_any_of(operation, "backup.get backup.report traffic.read")) return DATA_ALL;
+    if (is_any_of(operation, "backup.get backup.report traffic.read etcd.enable")) return DATA_ALL;
     if (is_any_of(operation, "summary.get")) return DATA_OTHER;
     if (is_any_of(operation, "journal.list") && !nested) return DATA_OTHER;
-    if (is_any_of(operation, "znode.import_add znode.import_finish znode.import_abort") &&
-        gap->bypassed[PORT_ZOOKEEPER] == PROTECTION_ACLS)
-        return DATA_OTHER;
+    if (continues_open_import(apply, operation, args)) return DATA_OTHER;
     if (is_any_of(operation, "quota.put quota.get quota.delete"))
         return data_of_quota(apply, operation, args);
     if (is_any_of(operation, "usage.get")) return data_of_usage(apply, args);
