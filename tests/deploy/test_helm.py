@@ -212,7 +212,8 @@ def test_monitoring_selects_the_nodes_and_has_every_alert(api, tmp_path):
                      "versions": [{"name": "v1", "served": True, "storage": True, "schema": schema}]}})
         api.until(lambda plural=plural: plural in api.kubectl("api-resources"), f"{kind} is served")
     alerts = TOP / "deploy" / "monitoring" / "alerts.yml"
-    helm(api, "install", "watched", released_deploy(tmp_path) / "helm" / "coordd", "--set=image=old,monitoring.serviceMonitor=true")
+    helm(api, "install", "watched", released_deploy(tmp_path) / "helm" / "coordd",
+         "--set=image=old,monitoring.serviceMonitor=true")
     install(api, "watched", "label=new", "--reset-then-reuse-values", f"--set-file=monitoring.rules={alerts}")
     monitor, service = get(api, "servicemonitor", "coordd-watched")["spec"], get(api, "service", "coordd-watched-nodes")
     assert monitor["selector"]["matchLabels"].items() <= service["metadata"]["labels"].items()

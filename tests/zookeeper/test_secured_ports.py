@@ -440,9 +440,9 @@ def test_only_a_trusted_client_continues_an_import_into_a_protected_tree(own_nod
         session.call(wire.create("/other", acl=PRIVATE))
     assert anonymous(node, "POST", "/v1/zookeeper/import?path=/app") == 401
     number = as_admin(node, "POST", "/v1/zookeeper/import", {"path": "/app"})["id"]
-    acl = [{"permissions": 31, "scheme": "world", "id": "anyone"}]
+    znodes = [{"path": "/app", "acl": [{"permissions": 31, "scheme": "world", "id": "anyone"}]}]
     with Client(node.port) as client:
-        assert client.request("POST", "/v1/zookeeper/import/add", {"id": number, "znodes": [{"path": "/app", "acl": acl}]})[0] == 401
+        assert client.request("POST", "/v1/zookeeper/import/add", {"id": number, "znodes": znodes})[0] == 401
     assert anonymous(node, "POST", f"/v1/zookeeper/import/finish?id={number}") == 401
     assert anonymous(node, "DELETE", "/v1/zookeeper/import") == 401
 
