@@ -53,8 +53,8 @@ def test_the_next_grant_follows_when_the_command_has_stopped(node: Node, client:
         assert code == (0 if wrapper.startswith("work") else 120) and follows(node), said
 
 
-@pytest.mark.parametrize("wrapper, request_path", [("lock", "locks/job/acquire?"), ("elect", "elections/job/campaign?candidate=old&"),
-                                                   ("once", "once/job/begin?")])
+@pytest.mark.parametrize("wrapper, request_path", [("lock", "locks/job/acquire?"), ("once", "once/job/begin?"),
+                                                   ("elect", "elections/job/campaign?candidate=old&")])
 def test_a_wrapper_explains_the_wait_for_a_former_holder(node: Node, client: Start, wrapper: str, request_path: str) -> None:
     node.request("DELETE", f"/v1/leases/{post(node, f'/v1/{request_path}ttl=1h')['lease']}?assume_dead=false")
     code, _, said = ended(client(wrapper, "job", "--wait=0s", "--", "true"))
