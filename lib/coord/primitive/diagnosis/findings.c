@@ -99,8 +99,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
      * clients. This happens after authentication was turned off, or after a node has joined an open cluster. */
     [FINDING_PORT_CLOSED] =
         {"port_closed", "warning",
-         "Protect the port, or list it in --accept-access-gap. Until then, the node would "
-         "refuse to start again."},
+         "Protect the port, or list it in --accept-access-gap. Until then, a restart leaves "
+         "the node stopped or unready."},
     /* A schedule, a queue's `dead_letter` or a lease's `on_expire` has no effect, because the credential that
      * set it has expired, was revoked or has lost a right. */
     [FINDING_RIGHTS_LOST] = {"rights_lost", "warning",
