@@ -12,7 +12,7 @@ from pathlib import Path
 from tests.support.cache import CACHE, digest, once
 
 HERE = Path(__file__).resolve().parent
-MODELS = "lease", "dormant", "members", "reports"
+MODELS = "lease", "dormant", "members", "reports", "former"
 COMPILE = "gcc", "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-DNOFAIR", "-DMEMLIM=4000", "-o", "pan", "pan.c"
 
 
