@@ -55,7 +55,7 @@ def test_every_setting_of_the_file_is_taken(prefix, tmp_path):
     """Also those that stand in it as comments."""
     text = (prefix / "etc" / "coordd" / "coordd.conf").read_text(encoding="utf-8")
     settings = re.findall(r"^# ([a-z-]+) = \S+$", text, re.M)
-    assert len(settings) == 15 and set(settings) <= {flag[2:] for flag in listed(prefix, "serve", "--help")}
+    assert len(settings) == 16 and set(settings) <= {flag[2:] for flag in listed(prefix, "serve", "--help")}
 
 
 def test_settings_that_are_there_stay(prefix):
