@@ -110,7 +110,7 @@ def test_the_help_describes_every_setting():
 
 @pytest.mark.parametrize("listen", ["999.1.1.1:7400", "192.0.2.1:7400"])
 def test_an_address_that_cannot_be_had_is_refused(run, tmp_path, listen):
-    code, said = run("serve", "--data-dir", tmp_path / "data", "--listen", listen)
+    code, said = run("serve", "--data-dir", tmp_path / "data", "--listen", listen, "--accept-access-gap", "http")
     assert code == 1
     refusals = [line for line in said.splitlines() if "refused to start" in line]
     assert len(refusals) == 1 and listen in refusals[0]
