@@ -102,7 +102,9 @@ void status_write(FILE *out, struct client *client, const struct response *respo
     if (detail == STATUS_ADVICE) write_field(out, "last backup", response->json, "last_backup");
     if (*note) fprintf(out, "%s\n", note);
     if (access_control_is_off(client, response))
-        fputs("access control is off: any client that can reach a node has full access\n", out);
+        fputs("access control is off: any client that can reach a node has full access, except to data that "
+              "a port protects\n",
+              out);
     table_write(out, columns, json_object_get(response->json, "members"));
 }
 
