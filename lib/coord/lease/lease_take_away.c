@@ -24,7 +24,7 @@ void lease_mark_taken(struct apply *apply, uint64_t lease, enum end_reason reaso
 bool lease_is_taken(struct apply *apply, uint64_t lease)
 {
     struct lease_row row;
-    return lease_get_running(apply, lease, &row) && row.taken;
+    return apply->level >= FORMER_LEVEL && lease_get_running(apply, lease, &row) && row.taken;
 }
 
 /* The lease's own attachment is never postponed, because its on_expire actions must not run at the expiry. */

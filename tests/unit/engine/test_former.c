@@ -139,6 +139,30 @@ static void a_join_that_was_stored_below_level_11_declares_nothing(void **state)
     assert_true(coord_world_says(world, "\"leader\":null"));
 }
 
+/* The bytes that an entry moves decide where its work stops, so an additional read makes replicas diverge. */
+static void below_level_11_no_dependent_reads_its_parent_for_a_former_worker(void **state)
+{
+    enum { DEPENDENTS = 20, PROGRESS = 4000 };
+    static char text[PROGRESS + 100];
+    struct coord_world *world = *state;
+    struct apply apply;
+    level_begin(world->rows, FORMER_LEVEL - 1);
+    DO("queue.enqueue", "{\"queue\":\"p\"}");
+    for (int i = 0; i < DEPENDENTS; i++)
+        DO("queue.enqueue", "{\"queue\":\"c\",\"after\":[\"1\"],\"on_dep_fail\":\"run\"}");
+    DO("queue.claim", "{\"queue\":\"p\"}");
+    int token = (int)world->index;
+    snprintf(text, sizeof text, "{\"queue\":\"p\",\"id\":\"1\",\"token\":%d,\"progress\":\"%*s\"}", token,
+             PROGRESS, "");
+    assert_int_equal(coord_world_do(world, "queue.progress", text), OUTCOME_OK);
+    DO("queue.fail", "{\"queue\":\"p\",\"id\":\"1\",\"token\":%d,\"permanent\":true}", token);
+    apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
+    coord_apply(&apply, &(struct command){.time_ms = world->time_ms,
+                                          .operation = operation_deferred,
+                                          .args = &(struct deferred_args){0}});
+    assert_in_range(apply.bytes_moved, PROGRESS, DEPENDENTS * PROGRESS - 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +173,7 @@ int main(void)
         COORD_TEST(a_retried_release_does_not_end_the_wait_for_a_reentrant_hold),
         COORD_TEST(a_run_is_a_fence_until_it_is_taken_away),
         COORD_TEST(a_join_that_was_stored_below_level_11_declares_nothing),
+        COORD_TEST(below_level_11_no_dependent_reads_its_parent_for_a_former_worker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

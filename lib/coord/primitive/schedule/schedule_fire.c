@@ -36,6 +36,7 @@ static bool may_still_run(struct schedule *schedule, uint64_t id)
 {
     struct apply *apply = schedule->apply;
     struct task task;
+    if (!rule_holds(apply, RULE_FORMER_HOLDERS)) return false;
     if (!task_get(apply, id, &task)) return task_has_former(apply, schedule->row.config->queue, id);
     return task.former_wait || (task_is_stopping(&task) && former_must_wait(apply, 0));
 }
@@ -44,6 +45,7 @@ static bool may_still_run(struct schedule *schedule, uint64_t id)
 static bool has_deleted_task(struct schedule *schedule)
 {
     const struct schedule_task *tasks = schedule->row.tasks.items;
+    if (!rule_holds(schedule->apply, RULE_FORMER_HOLDERS)) return false;
     for (size_t i = 0; i < schedule->row.tasks.count; i++)
         if (!queue_task_state(schedule->apply, tasks[i].id)) return true;
     return false;

@@ -27,11 +27,11 @@ static void fulfil(struct queue *queue, struct task *child, const struct key *ed
                    task_is_to_come(apply, child) ? TASK_SCHEDULED : task_start_in_order(queue, child));
 }
 
-/* The end of that wait starts another pass. */
+/* The end of that wait starts another pass. A read counts toward the entry's budget, so older levels must not do it. */
 static bool has_former_worker(struct apply *apply, uint64_t parent)
 {
     struct task task;
-    return task_get(apply, parent, &task) && task.former_wait;
+    return rule_holds(apply, RULE_FORMER_HOLDERS) && task_get(apply, parent, &task) && task.former_wait;
 }
 
 static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uint64_t id)

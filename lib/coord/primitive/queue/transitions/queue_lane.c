@@ -167,7 +167,8 @@ static bool is_limited_later(const struct queue *queue, const struct task *task)
 
 static bool is_blocked(struct queue *queue, enum lane_kind kind, struct slice name)
 {
-    bool may_be = kind == LANE_KEY && name.size && queue_working(&queue->row);
+    bool may_be =
+        kind == LANE_KEY && name.size && queue_working(&queue->row) && queue->apply->level >= FORMER_LEVEL;
     return may_be && take(queue, kind, name).row.blockers;
 }
 

@@ -45,11 +45,12 @@ void task_take_away(struct queue *queue, struct task *task)
 {
     struct apply *apply = queue->apply;
     if (!former_must_wait(apply, queue->assume_dead) || task_claim_is_provisional(apply, task)) return;
+    bool is_exclusive = task->key.size && task->dedup != DEDUP_OFF && task->dedup != DEDUP_WAITING;
     struct former_claim claim = {.group = task->group,
                                  .key = task->key,
                                  .holds_group = task->group.size,
                                  .holds_key = task->key.size,
-                                 .blocks_key = task->owns_key || task->blocks_key};
+                                 .blocks_key = is_exclusive || task->blocks_key};
     struct former former = {.object = formers_of_task(queue, task->id),
                             .token = task->token,
                             .lease = task->lease,
