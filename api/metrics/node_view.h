@@ -46,6 +46,7 @@ struct node_view {
     bool any_access_on;
     unsigned
         withheld[CLIENT_PORTS]; /* the kinds of data that each port denies to clients without credentials */
+    bool zookeeper_closed_since_start; /* See access_gap.h. */
     struct node_disk disk;
     struct node_problems problems;
     int64_t clock_ahead_ms;        /* how far this node's wall clock is ahead of the cluster's */

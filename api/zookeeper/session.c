@@ -88,11 +88,14 @@ static void submit_connect(struct zk_client *client)
     zk_call_submit(&client->work, &client->connection.client, &protocol, call, &info);
 }
 
-/* A node whose feed does not open must not take a session over. */
+/* A node whose feed does not open must not take a session over. Neither must one that would reject the session's
+ * requests because of its own settings: clients fail over after a disconnection, but give up after AuthRequired. */
 void zk_session_connect(struct zk_client *client)
 {
     if (client->work.operation || !zk_feed_ensure()) return;
-    if (opens_too_many(client))
+    if (dispatcher_view(&zk_thread.loop->dispatcher)->zookeeper_closed_since_start)
+        zk_client_end(client, ZK_END_NODE);
+    else if (opens_too_many(client))
         zk_call_postpone(client);
     else
         submit_connect(client);

@@ -101,6 +101,7 @@ void view_publish(struct node *node)
     if (node->rows) health_tick(node);
     for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++)
         view->withheld[port] = node->request.open_ports.gaps[port].withheld;
+    view->zookeeper_closed_since_start = node->request.open_ports.gaps[PORT_ZOOKEEPER].closed_since_start;
     view->figures = node->settings.figures;
     if (view->figures && node->rows)
         figures_look(view->figures, node->rows, node->now_ms, node_read_time_ms(node));

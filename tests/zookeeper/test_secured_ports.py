@@ -385,6 +385,29 @@ def test_earlier_on_expire_actions_spare_protected_data(own_node: Start, tmp_pat
     assert not exists(kept), "a trusted client's later lease runs its actions"
 
 
+@pytest.mark.parametrize("has_users", [False, True])
+def test_certificates_change_nothing_about_on_expire_actions(own_node: Start, has_users: bool) -> None:
+    """They neither stop the actions, nor end the effect of etcd's users by leaving no HTTP address open."""
+    def restart() -> None:
+        assert node.stop() == 0
+        await_diagnosis(node.start())
+
+    node = own_node("--suspend", "lease.expire", kind=ThreePorts)
+    lease = as_admin(node, "POST", "/v1/leases", {"ttl": "3s", "on_expire": [{"op": "kv.put", "key": "late"}]})["lease"]
+    if has_users:
+        add_root(node.gateway())
+    await_diagnosis(node)
+    add_tls(node, ["required"])
+    if not has_users:
+        change_address(node, "http", lambda address: f"http://{address}")
+    restart()
+    node.flags.remove("--suspend")
+    node.flags.remove("lease.expire")
+    restart()
+    until(lambda: node.request("GET", f"/v1/leases/{lease}")[0] != 200, "the lease expires", pause_s=0.1)
+    assert node.request("GET", "/v1/kv/late")[0] == (404 if has_users else 200)
+
+
 def test_the_leases_of_etcd_are_protected_before_they_have_keys(own_node: Start) -> None:
     node = own_node(kind=ThreePorts)
     lease = f"/v1/leases/L{node.gateway().grant():x}"
@@ -406,6 +429,14 @@ def test_rows_that_lag_behind_the_protection_do_not_stop_a_start(cluster: ZooKee
     until(lambda: anonymous(cluster["n3"], "GET", "/v1/znodes") == 401, "the node has caught up", pause_s=0.1)
     with cluster["n3"].session() as session:
         session.call(wire.create("/lock"))
+
+
+def test_a_member_with_a_closed_zookeeper_port_takes_no_session(cluster: ZooKeeperCluster) -> None:
+    cluster.stop("n3")
+    use_network(cluster["n3"], "zookeeper")
+    cluster.launch("n3")
+    until(lambda: "port_closed" in problems(cluster["n1"]), "the problem is reported", pause_s=0.1)
+    pytest.raises(ConnectionError, cluster["n3"].connect)
 
 
 def test_a_new_member_with_a_closed_port_sends_its_clients_elsewhere(tmp_path: Path) -> None:
@@ -444,7 +475,8 @@ def test_only_a_trusted_client_continues_an_import_into_a_protected_tree(own_nod
     with Client(node.port) as client:
         assert client.request("POST", "/v1/zookeeper/import/add", {"id": number, "znodes": znodes})[0] == 401
     assert anonymous(node, "POST", f"/v1/zookeeper/import/finish?id={number}") == 401
-    assert anonymous(node, "DELETE", "/v1/zookeeper/import") == 401
+    assert node.stop() == 0
+    assert anonymous(node.start(), "DELETE", "/v1/zookeeper/import") == 401
 
 
 def test_a_follower_that_lags_changes_no_member(tmp_path: Path) -> None:

@@ -152,9 +152,10 @@ const char *access_gap_refusal(const struct access_facts *facts, bool upgrades, 
         if (refuses || facts->settings.ports[port].gap_accepted)
             buffer_printf(&ports, "%s%s", ports.size ? "," : "", client_port_names[port]);
     }
-    const char *precondition = upgrades ? "to lock out no client of the cluster, return to the previous "
-                                          "version, give all clients credentials, and only then "
-                                        : "";
+    const char *precondition = upgrades && !facts->access_control
+                                   ? "to lock out no client of the cluster, return to the previous "
+                                     "version, give all clients credentials, and only then "
+                                   : "";
     struct slice text = first.withheld ? describe(&first, DATA_ALL, buffer_slice(&ports), precondition, arena)
                                        : (struct slice){0};
     buffer_free(&ports);

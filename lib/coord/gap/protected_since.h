@@ -12,7 +12,7 @@ enum { PROTECTED_DATA_CODE = 435, PROTECTED_DATA_LEVEL = 11 };
 
 /* The arguments of the command auth.protected. */
 struct protected_data {
-    uint64_t kinds; /* DATA_KEYS, DATA_ZNODES and DATA_OTHER (access_gap.h) */
+    uint64_t kinds; /* DATA_KEYS and DATA_ZNODES (access_gap.h) */
 };
 extern const struct record protected_data_record;
 void protected_data_store(struct apply *apply, const void *args);

@@ -178,6 +178,7 @@ static void survey_port(struct acl_search *search, struct step *step, const stru
         *search = (struct acl_search){.next = search->next};
     } else if (search->rights != rights) {
         search->rights = rights;
+        search->was_clear = false;
         restart(search);
     } else if (step->entry && step->entry->saved_acl) {
         follow_entry(search, &step->reading, step->entry, reach);
@@ -185,8 +186,9 @@ static void survey_port(struct acl_search *search, struct step *step, const stru
     if (search->running && (!search->found || step->rechecks)) search_step(search, &step->reading, reach);
     if (port == PORT_HTTP && search->found && !facts->bypasses_acl[port]) {
         facts->had_acls = true;
-        facts->open_import = znode_totals_of(step->reading.rows).import;
+        facts->open_import = search->was_clear ? znode_totals_of(step->reading.rows).import : 0;
     }
+    search->was_clear |= search->rights && !search->running && !search->found;
     facts->bypasses_acl[port] = search->found;
     facts->may_bypass_acl[port] = search->running && !search->found;
 }

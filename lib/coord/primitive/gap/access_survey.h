@@ -16,7 +16,8 @@ struct acl_search {
     struct buffer next; /* The name at which the pass continues. */
     uint64_t rights;    /* A hash of the rights for which it searches, or 0 before the first pass. */
     bool running, found_in_pass;
-    bool found; /* Only a whole pass without such a znode clears this. */
+    bool found;     /* Only a whole pass without such a znode clears this. */
+    bool was_clear; /* A whole pass has found none since the rows were opened, so a later one is new. */
 };
 
 /* A struct of zeroes is ready for use. */
