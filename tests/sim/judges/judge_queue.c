@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/primitive/queue/contract/queue_claim_fields.h"
+#include "coord/lease/lease.h"
 #include "coord/level.h"
 #include "coord/coord.h"
 #include "coord/primitive/schedule/schedule.h"
@@ -423,6 +424,11 @@ static void judge_ended_claim(const struct apply *apply, const struct command *c
         return;
     }
     if (rule_holds(apply, RULE_DUE_SETTLED) && time_has_come(apply, task)) return;
+    struct apply reader = *apply;
+    if (lease_is_taken(&reader, task->left_lease)) { /* judge_former.c checks when the task passes on. */
+        task->releases++;
+        return;
+    }
     if (lease_ended(apply, task->left_lease) || ending_leases_include(task->left_lease)) {
         bool on_purpose = !entry_is_expiry(command);
         task->releases += on_purpose;
