@@ -447,7 +447,8 @@ def test_a_new_member_with_a_closed_port_sends_its_clients_elsewhere(tmp_path: P
         nodes.launch("n2")
         until(lambda: "port_closed" in problems(nodes["n1"]), "the problem is reported", pause_s=0.1)
         for method, path in ("GET", "/readyz"), ("GET", "/v1/kv"), ("POST", "/v1/locks/a/acquire"):
-            status, _, response = node.request(method, path)
+            with Client(node.port) as client:  # A member's own client retries after 503.
+                status, _, response = client.request(method, path)
             assert (status, response["code"]) == (503, "node_unavailable"), path
         assert "--accept-access-gap http" in response["detail"]
         assert nodes["n1"].request("POST", "/v1/locks/a/acquire")[0] == 201

@@ -147,15 +147,12 @@ const char *open_ports_unavailable(const struct node *node)
 
 /* --- turns --- */
 
-/* Certificates do not count. An entry does not show that its client had one, so that client would lose its actions. */
+/* Until callers are recorded, an entry does not show that its client had a certificate. Such a client must not lose
+ * its actions, so a node with a client CA records nothing. */
 static unsigned data_to_record(const struct open_ports *ports)
 {
-    const struct access_gap *gap = &ports->gaps[PORT_HTTP];
-    bool has_znode_rules = gap->bypassed[PORT_ZOOKEEPER] != PROTECTION_CERTIFICATE ||
-                           ports->facts.settings.zookeeper_requires_auth;
-    unsigned kinds = ports->facts.etcd_auth ? DATA_KEYS : 0;
-    if (gap->bypassed[PORT_ZOOKEEPER] && has_znode_rules) kinds |= DATA_ZNODES;
-    return kinds & access_gap_protected_data(gap);
+    if (ports->facts.settings.client_ca) return 0;
+    return access_gap_protected_data(&ports->gaps[PORT_HTTP]) & (DATA_KEYS | DATA_ZNODES);
 }
 
 static bool records_protected_data(const struct node *node)
@@ -164,13 +161,13 @@ static bool records_protected_data(const struct node *node)
 }
 
 /* A leader that has only just started may not know every protection yet, so it removes none unless `is_complete`.
- * Neither does one without an open HTTP address, which withholds nothing however the data is protected. */
+ * Neither does one with a client CA or without an HTTP address, whose gap does not show how the data is protected. */
 static void record_protected_data(struct node *node, bool is_complete)
 {
     if (!records_protected_data(node)) return;
     const struct port_settings *settings = &node->settings.ports;
     const struct port_addresses *http = &settings->ports[PORT_HTTP];
-    bool may_remove = is_complete && (http->plain || (http->tls && !settings->requires_certificate));
+    bool may_remove = is_complete && !settings->client_ca && (http->plain || http->tls);
     unsigned stored = protected_data_stored(node->rows);
     struct protected_data data = {data_to_record(&node->request.open_ports) | (may_remove ? 0 : stored)};
     if (data.kinds != stored) proposals_add_own(node, operation_by_code(PROTECTED_DATA_CODE), &data);
