@@ -29,6 +29,13 @@ static struct asker *asker_of(struct drawing *drawing)
     return (struct asker *)(void *)drawing;
 }
 
+/* The primitive whose responses supply the arguments. A fence with a plain name is that of a lock. */
+static const struct primitive *remembered(const struct asker *asker)
+{
+    bool is_fence = strcmp(asker->operation->name, "fence.check") == 0;
+    return primitive_of(is_fence ? operation_by_name(SLICE("lock.check")) : asker->operation);
+}
+
 /* --- which operation --- */
 
 /* Those that are not named have little to ask for. */
@@ -224,7 +231,7 @@ static bool knows(struct drawing *drawing, const struct record *record, const st
     if (field->type == FIELD_DURATION) /* in a transaction nothing waits */
         return drawing->depth && strcmp(field->name, "wait") == 0;
     const struct told_value *told = asker->fact && draw(16) ? fact_value(asker->fact, field) : NULL;
-    if (!told && draw(8)) told = memory_value(asker->memory, primitive_of(asker->operation), field);
+    if (!told && draw(8)) told = memory_value(asker->memory, remembered(asker), field);
     if (!told) return false;
     value->number = told->number;
     value->text = slice_of(told->text, told->size);
@@ -239,7 +246,7 @@ static void begin(struct drawing *drawing, const struct record *record)
     struct asker *asker = asker_of(drawing);
     const struct field *token = record_field(record, SLICE("token"));
     for (int try = 0; try < TRIES; try++) {
-        asker->fact = memory_any(asker->memory, primitive_of(asker->operation));
+        asker->fact = memory_any(asker->memory, remembered(asker));
         if (!token || !asker->fact || fact_value(asker->fact, token)) break;
     }
     asker->one_in = draw(3) ? 8 : 2; /* many options make more sense when few of them are given */

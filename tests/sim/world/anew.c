@@ -394,7 +394,8 @@ static bool begin(void)
     anew.sim = sim;
     anew.before = anew.now;
     anew.restoring = &anew.backups[draw(anew.backup_count < BACKUPS ? anew.backup_count : BACKUPS)];
-    do world.now_ms += 1 + draw(draw(2) ? 10 : 5000); /* a process was started */
+    /* A process is started. That takes at least a millisecond also on a slow clock. */
+    do world.now_ms += 2 + draw(draw(2) ? 10 : 5000);
     while (!live(sim, is_empty ? empty_disk : restores ? restore : recover));
     sim_trace("-- a new cluster of %s, %s", sim->name,
               is_empty   ? "empty"
