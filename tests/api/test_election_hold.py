@@ -27,7 +27,8 @@ def test_a_connection_leads_as_long_as_it_is_open(node, client, name):
     assert held["type"] == "held" and held["data"]["token"] > token
     ended = look(client, name)["history"][0]
     assert (ended["token"], ended["reason"]) == (token, "client_gone")
-    assert client.request("POST", f"/v1/elections/{name}/campaign?candidate=three&priority=1&preempt=true&assume_dead=true")[0] == 201
+    options = "candidate=three&priority=1&preempt=true&assume_dead=true"
+    assert client.request("POST", f"/v1/elections/{name}/campaign?{options}")[0] == 201
     over = two.event()
     assert (over["type"], over["data"]["reason"], over["data"]["detail"]) == (
         "ended", "transferred", "preempted by three, whose priority is 1")

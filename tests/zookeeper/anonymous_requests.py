@@ -113,7 +113,8 @@ def http_requests(planted: Planted) -> Iterator[tuple[str, str, Any]]:
     yield from ((method, f"/v1/leases/L{planted.etcd_lease:x}", None) for method in ("GET", "DELETE"))
     for name in sorted(planted.api.paths, key=lambda name: (planted.api.paths[name][0] != "GET", name)):
         yield operation_request(planted, name)
-    for operation in {"op": "kv.list"}, {"op": "znode.list"}, {"op": "znode.get", "name": KNOWN}, {"op": "lease.list"}, {"op": "journal.list"}:
+    for operation in ({"op": "kv.list"}, {"op": "znode.list"}, {"op": "znode.get", "name": KNOWN}, {"op": "lease.list"},
+                      {"op": "journal.list"}):
         yield "POST", "/v1/txn", {"then": [operation]}
         yield "POST", "/v1/txn", {"then": [{"op": "counter.add", "name": KNOWN}, operation]}
         yield "POST", "/v1/batch", {"requests": [operation]}

@@ -11,7 +11,6 @@ import pytest
 from tests.support.access import ADMIN, ask, make_token
 from tests.support.admin import admin_token_flags
 from tests.support.authority import Authority, client_context
-from tests.support.node import until
 from tests.support.rate_limits import burst, times_limited
 from tests.zookeeper import wire
 from tests.zookeeper.client import PATIENCE_S, Client, connect_frame
