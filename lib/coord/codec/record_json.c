@@ -125,9 +125,11 @@ static void json_members(const struct record *record, const void *data, uint32_t
         const struct field *field = &record->fields[i];
         if (is_omitted(field, data)) continue;
         json_key(json, field->name);
-        if (field->flags & concealed)
+        if (field->flags & concealed) {
             json_write_null(json);
-        else if (is_number(field))
+            continue;
+        }
+        if (is_number(field))
             json_number(field, number_at(field, data), json);
         else if (field->type == FIELD_BOOL)
             json_bool(json, bool_at(field, data));
