@@ -102,5 +102,8 @@ int main(int argc, char **argv)
     }
     printf("%llu lives, %llu entries, %llu differ\n", (unsigned long long)lives, (unsigned long long)entries,
            (unsigned long long)differ);
+    if (rows) rows_memory_free(rows);
+    arena_free(&arena);
+    fclose(file);
     return differ || !entries;
 }
