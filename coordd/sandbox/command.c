@@ -32,8 +32,8 @@ static const char help[] =
     "  POST /v1/sandbox/outage?for=DURATION    Reject requests with 503; for=0 ends the outage\n\n"
     "  --listen HOST:PORT    Address of the HTTP API (default: $COORDD_LISTEN, or 127.0.0.1:7400)\n\n"
     "The other flags of `coordd serve` are accepted too, except --suspend, --metrics-token-file and those\n"
-    "for a data directory, a file of settings or a cluster. Other COORDD_* variables are ignored. Any Host\n"
-    "header is accepted unless --hosts is set.\n";
+    "for a data directory, a file of settings or a cluster. Other COORDD_* variables are ignored. Any\n"
+    "Host header is accepted unless --hosts is set.\n";
 
 /* Returns the first flag that would tie the sandbox to real data or to other nodes, or NULL. */
 static const char *find_forbidden_flag(int argc, char **argv)
