@@ -6,6 +6,7 @@
  * current; and nobody works beside somebody who excludes him. In the end all that was lost is taken back. */
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
+#include "coord/grant/former.h"
 #include "coord/grant/wait.h"
 #include "tests/unit/lock/lock_clients.h"
 
@@ -446,6 +447,7 @@ static void nobody_is_forgotten_and_nothing_kept_for_nobody(void **state)
 
 int main(void)
 {
+    former_default = ASSUME_DEAD; /* A client of this model stops when its lock is broken. */
     const struct CMUnitTest tests[] = {cmocka_unit_test(nobody_is_forgotten_and_nothing_kept_for_nobody)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
