@@ -271,10 +271,19 @@ void stream_cancel(struct stream *stream)
     flush(stream);
 }
 
+/* The node's last event tells the client how to continue, so it stays if only the current write precedes it. */
+static void cancel_backlog(struct stream *stream)
+{
+    if (stream->ended && stream->in_flight && stream->count == stream->in_flight + 1)
+        set_list(stream, NULL);
+    else
+        stream_cancel(stream);
+}
+
 void streams_cancel_all(struct dispatcher *dispatcher)
 {
-    while (dispatcher->holds.first) stream_cancel(dispatcher->holds.first);
-    while (dispatcher->watches.first) stream_cancel(dispatcher->watches.first);
+    while (dispatcher->holds.first) cancel_backlog(dispatcher->holds.first);
+    while (dispatcher->watches.first) cancel_backlog(dispatcher->watches.first);
 }
 
 /* --- batches from the node --- */
