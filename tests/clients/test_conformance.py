@@ -583,15 +583,17 @@ def test_tls_tokens_and_variables(everyone, tmp_path):
 def test_an_endpoint_without_a_scheme_follows_the_tls_settings(everyone, tmp_path):
     authority, token = Authority(tmp_path, "ca"), "an-access-token-0123456789"
     cert, key = authority.certificate("alice")
+    addresses = iter([f"127.0.1.{number}" for number in range(2, 255)])
 
     def first_bytes(t, other_uses_tls=False, variables=None, **options):
         """Returns what the client sends to an endpoint without a scheme."""
         (directory := tmp_path / t.name).mkdir()
         driver = t.stack.enter_context(Driver(t.name, t.driver.command, directory, **variables)) if variables else t.driver
         others = [t.closed_port().replace("http", "https")] if other_uses_tls else []
-        with socket.create_server(("127.0.0.1", 0)) as listener:
+        # Another client may still retry a port that is reused here, so each listener has a separate address.
+        with socket.create_server((next(addresses), 0)) as listener:
             listener.settimeout(LIMIT_S)
-            client = driver.client([f"127.0.0.1:{listener.getsockname()[1]}", *others], token=token, timeout=5, **options)
+            client = driver.client(["{}:{}".format(*listener.getsockname()), *others], token=token, timeout=5, **options)
             client.send("get", key="k")
             with listener.accept()[0] as connection:
                 received = connection.recv(2, socket.MSG_WAITALL)
