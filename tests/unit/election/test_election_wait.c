@@ -91,10 +91,12 @@ static void undo(struct coord_world *world, uint64_t token)
     struct resign {
         struct slice name;
         uint64_t token, request;
-    } args = {SLICE("e"), token, token};
+    } first = {SLICE("e"), token, token};
+    const struct operation *resign = operation_by_name(SLICE("election.resign"));
+    void *args = memcpy(arena_alloc(&world->arena, resign->args->size), &first, sizeof first);
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
-    operation_by_name(SLICE("election.resign"))->apply(&apply, &args);
+    resign->apply(&apply, args);
     coord_check(world->rows, &world->arena);
     arena_reset(&world->arena);
 }
