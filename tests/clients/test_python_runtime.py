@@ -94,6 +94,29 @@ def test_computing_handlers_keep_their_claims(start, count, step, standby):
     """)) == f"{count} 0.005"
 
 
+def test_check_pauses_before_the_renewing_thread_has_run(start):
+    """That thread can wait for the interpreter lock for seconds, so it cannot be the one that asks for the pauses."""
+    assert output(start("""
+        def pauses():
+            paused, checked = [], threading.Barrier(20)
+            def check():
+                held.check()
+                checked.wait()
+            sleep, time.sleep = time.sleep, paused.append
+            threads = [threading.Thread(target=check) for _ in range(checked.parties)]
+            [thread.start() for thread in threads], [thread.join() for thread in threads]
+            time.sleep = sleep
+            return bool(paused)
+        with coordd.Client(standby=False) as c, c.lock("a", ttl=600) as held:
+            c._engine.loop.park()
+            before = pauses()
+            held._tenure.renew_at -= 300
+            held._tenure.ticked_at = held._tenure.renew_at - 1
+            print(before, pauses())
+            c._engine.loop.unpark()
+    """)) == "False True"
+
+
 def test_gevent_neither_delays_renewals_nor_sees_an_event_loop(start):
     output(start("""
         lost = threading.Event()

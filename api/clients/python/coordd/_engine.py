@@ -226,6 +226,7 @@ class Engine:
         time, cluster = now(), self.nodes.cluster if self.nodes.count > 1 else ""
         _ask_for_progress(tenures, time)
         for tenure in tenures:
+            tenure.ticked_at = time
             # The renewal ends a grant from a cluster that the client has left, so that its holder follows the client.
             if self.nodes.sandbox or cluster and tenure.pin.cluster not in ("", cluster):
                 tenure.renew_at = min(tenure.renew_at, time)

@@ -2,7 +2,8 @@
 
 After each system call, a thread waits for the interpreter lock for about one switch interval per computing thread. With the
 default of 5 ms and dozens of such threads, opening one connection takes seconds. Python has no thread priorities, so the
-interval is shortened while delayed renewals are in flight, and the threads pause in `check()` if there are many."""
+interval is shortened while delayed renewals are in flight, and the threads pause in `check()` if there are many.
+They also pause before such a renewal has started, because the renewing thread can wait for seconds for its first turn."""
 
 import asyncio
 import sys
@@ -34,8 +35,8 @@ class _Switching:
         self._guard, self._users, self._usual = native_lock(), 0, 0
         self._rivals: set[int] = set()  # The threads that have called check() during the delayed renewals.
 
-    def give_way(self, limit: float) -> None:
-        if self._users and not asyncio._get_running_loop():
+    def give_way(self, limit: float, starved: bool) -> None:
+        if (self._users or starved) and not asyncio._get_running_loop():
             self._rivals.add(threading.get_native_id())
             if len(self._rivals) > HARMLESS_THREADS:
                 time.sleep(min(len(self._rivals) * PAUSE_PER_THREAD, limit))
