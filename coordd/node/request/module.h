@@ -16,6 +16,7 @@
 #include "coordd/node/request/handoffs/known_ttls.h"
 #include "coordd/node/request/loss_probe.h"
 #include "coordd/node/request/access/open_ports.h"
+#include "coordd/node/request/access/port_problems.h"
 #include "coordd/node/request/places.h"
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/handoffs/presence.h"
@@ -57,6 +58,7 @@ struct request_module {
     struct history_space history_space;
     struct denied_waits denied_waits;
     struct open_ports open_ports;
+    struct port_problems port_problems;
     struct jwt_callers jwt_callers;
     struct journal_writer journal_writer;
     struct suspension suspension;

@@ -13,6 +13,7 @@
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/access/anonymous_calls.h"
 #include "coordd/node/request/access/denied_waits.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/postponed.h"
@@ -163,7 +164,7 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
 {
     struct apply apply;
     if (call->work.admitted || is_checked_later(call)) return false;
-    if (open_ports_need_read_index(node, call)) return true;
+    if (anonymous_calls_need_read_index(node, call)) return true;
     /* A follower may not have learned yet that access control is on. cluster_request.c asks the leader. */
     if (!authorize_applies(node, call->work.caller))
         return call->work.caller && !node->leader.term && is_sensitive(call) &&

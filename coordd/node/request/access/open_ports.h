@@ -1,9 +1,7 @@
-/* Keeps the access gaps of this node's ports (coord/gap/README.md) up to date, and applies them to its start and to
- * its calls. */
+/* Keeps the access gaps of this node's ports (coord/gap/README.md) up to date, and applies them to its start. */
 #ifndef COORDD_NODE_REQUEST_ACCESS_OPEN_PORTS_H
 #define COORDD_NODE_REQUEST_ACCESS_OPEN_PORTS_H
 
-#include "api/call/mailbox.h"
 #include "coord/primitive/gap/access_survey.h"
 #include "coord/primitive/diagnosis/symptom.h"
 
@@ -15,15 +13,11 @@ struct open_ports {
     struct access_facts facts;
     struct access_gap gaps[CLIENT_PORTS]; /* The callers of calls and streams point to these. */
     unsigned enforced[CLIENT_PORTS];      /* What each port withheld when the streams were last checked. */
-    unsigned logged[CLIENT_PORTS];
     bool was_open[CLIENT_PORTS];
     unsigned
         recorded; /* The protected data that this node has recorded as the leader (coord/gap/protected_since.h). */
     bool awaits_members; /* The node is being upgraded, and does not know the other members' settings yet. */
     bool refused;        /* Those settings have shown a gap, so the process is stopping. */
-    bool served_backups; /* At the last check, a port served backups without credentials. */
-    uint64_t
-        backups_denied_ms; /* The entry time at which a port began to deny backups or last denied one, or 0. */
 };
 
 /* Returns false with one line for the operator in `error` if the node must not start with its rows. Without rows, it
@@ -40,12 +34,6 @@ void open_ports_tick(struct node *node, struct symptom_report *report, uint64_t 
 bool open_ports_are_settled(const struct node *node);
 /* Returns why clients must use a different node, or NULL. */
 const char *open_ports_unavailable(const struct node *node);
-
-/* Attaches the gap of the call's port to its caller. Returns true if the call was postponed, because the search for
- * ACLs has not ended. */
-bool open_ports_hold(struct node *node, struct call *call);
-/* Whether the gap must be checked after a read round, for a call that no later read checks. */
-bool open_ports_need_read_index(struct node *node, const struct call *call);
 void open_ports_free(struct node *node);
 
 #endif
