@@ -49,6 +49,7 @@ struct port_settings config_ports(const struct config *config)
         .ports = {[PORT_HTTP] = addresses_of(config, config->listen),
                   [PORT_ETCD] = addresses_of(config, config->etcd_listen),
                   [PORT_ZOOKEEPER] = addresses_of(config, config->zookeeper_listen)},
+        .has_ports = true,
         .client_ca = config->tls_client_ca != NULL,
         .requires_certificate = strcmp(config->tls_client_auth, "required") == 0,
         .zookeeper_requires_auth = config->zookeeper_require_auth};

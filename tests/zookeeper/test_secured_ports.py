@@ -3,6 +3,7 @@ no protected data, except on exactly those ports whose gap the operator has acce
 
 import contextlib
 import itertools
+import json
 import re
 import shutil
 from collections.abc import Callable, Iterator
@@ -359,53 +360,71 @@ def test_becoming_root_does_not_open_the_znodes(own_node: Start, tmp_path: Path,
     node.start().gateway().call("AuthEnable")
 
 
-@pytest.mark.parametrize("measures, kept", [("etcd-users", "kv"), ("acls", "znodes"), ("sasl", "znodes")])
-def test_earlier_on_expire_actions_spare_protected_data(own_node: Start, tmp_path: Path, planted: Planted, measures: str,
-                                                        kept: str) -> None:
-    def exists(kind: str) -> bool:
-        return node.request("GET", f"/v1/{kind}/{KNOWN}")[0] == 200
+def store_actions(node: ThreePorts, client: str, actions: list[dict]) -> list[str]:
+    """Creates a lease for each action. The node must not let them expire yet."""
+    bodies = [{"ttl": "1s", "on_expire": [action]} for action in actions]
+    if client == "socket":
+        return [node.request("POST", "/v1/leases", body)[2]["lease"] for body in bodies]
+    leases = []
+    with contextlib.closing(node.connection(node.context("http", getattr(node, "identity", None)))) as connection:
+        for body in bodies:
+            connection.request("POST", "/v1/leases", json.dumps(body), {"Content-Type": "application/json"})
+            leases.append(json.load(connection.getresponse())["lease"])
+    return leases
 
-    def expire(leases: list[str]) -> None:
-        until(lambda: all(node.request("GET", f"/v1/leases/{lease}")[0] != 200 for lease in leases), "they expire", pause_s=0.1)
 
-    actions = {"kv": {"op": "kv.delete", "key": KNOWN}, "znodes": {"op": "znode.delete", "name": KNOWN, "recursive": True}}
-    node = own_node("--suspend", "lease.expire", kind=ThreePorts, data=shutil.copytree(planted.data, tmp_path / "data"))
-    with Client(node.port) as client:
-        leases = [client.request("POST", "/v1/leases", {"ttl": "3s", "on_expire": [action]})[2]["lease"]
-                  for action in actions.values()]
-    secure(node, Setup(measures, ()), "")
+def expire(node: ThreePorts, leases: list[str]) -> None:
     await_diagnosis(node)
     assert node.stop() == 0
-    node.flags.remove("--suspend")
-    node.flags.remove("lease.expire")
+    node.flags = [flag for flag in node.flags if flag not in ("--suspend", "lease.expire")]
     node.start()
-    expire(leases)
-    assert [kind for kind in actions if exists(kind)] == [kept]
-    expire([as_admin(node, "POST", "/v1/leases", {"ttl": "1s", "on_expire": [actions[kept]]})["lease"]])
-    assert not exists(kept), "a trusted client's later lease runs its actions"
+    until(lambda: all(node.request("GET", f"/v1/leases/{lease}")[0] != 200 for lease in leases), "they expire", pause_s=0.1)
 
 
-@pytest.mark.parametrize("has_users", [False, True])
-def test_certificates_change_nothing_about_on_expire_actions(own_node: Start, has_users: bool) -> None:
-    """They neither stop the actions, nor end the effect of etcd's users by leaving no HTTP address open."""
-    def restart() -> None:
-        assert node.stop() == 0
-        await_diagnosis(node.start())
+ACTIONS = {f"kv/{KNOWN}": {"op": "kv.delete", "key": KNOWN},
+           f"znodes/{KNOWN}": {"op": "znode.delete", "name": KNOWN, "recursive": True},
+           "queues/kept": {"op": "queue.delete", "queue": "kept"}}
 
-    node = own_node("--suspend", "lease.expire", kind=ThreePorts)
-    lease = as_admin(node, "POST", "/v1/leases", {"ttl": "3s", "on_expire": [{"op": "kv.put", "key": "late"}]})["lease"]
-    if has_users:
-        add_root(node.gateway())
-    await_diagnosis(node)
-    add_tls(node, ["required"])
-    if not has_users:
-        change_address(node, "http", lambda address: f"http://{address}")
-    restart()
-    node.flags.remove("--suspend")
-    node.flags.remove("lease.expire")
-    restart()
-    until(lambda: node.request("GET", f"/v1/leases/{lease}")[0] != 200, "the lease expires", pause_s=0.1)
-    assert node.request("GET", "/v1/kv/late")[0] == (404 if has_users else 200)
+
+def kept_kinds(node: ThreePorts) -> str:
+    return " ".join(path.split("/")[0] for path in ACTIONS if node.request("GET", f"/v1/{path}")[0] == 200)
+
+
+@pytest.fixture
+def unexpiring(own_node: Start, tmp_path: Path, planted: Planted) -> ThreePorts:
+    node = own_node("--suspend", "lease.expire", kind=ThreePorts, data=shutil.copytree(planted.data, tmp_path / "data"))
+    as_admin(node, "PUT", "/v1/queues/kept", {})
+    return node
+
+
+@pytest.mark.parametrize("client, measures, kept", [
+    ("anonymous", "etcd-users", "kv"), ("anonymous", "acls", "znodes"), ("anonymous", "sasl", "znodes"),
+    ("anonymous", "ca required", "kv znodes queues"), ("anonymous", "ca required plain-http", "kv znodes"),
+    ("socket", "etcd-users acls", ""), ("socket", "ca required", "")])
+def test_earlier_on_expire_actions_spare_protected_data(unexpiring: ThreePorts, client: str, measures: str, kept: str) -> None:
+    leases = store_actions(unexpiring, client, list(ACTIONS.values()))
+    secure(unexpiring, Setup(measures, ()), "")
+    expire(unexpiring, leases)
+    assert kept_kinds(unexpiring) == kept
+
+
+@pytest.mark.parametrize("client", ["certificate", "accepted"])
+def test_trusted_clients_keep_their_on_expire_actions(unexpiring: ThreePorts, client: str) -> None:
+    secure(unexpiring, Setup("ca required" if client == "certificate" else "", ()), "http" * (client == "accepted"))
+    leases = store_actions(unexpiring, client, list(ACTIONS.values()))
+    assert unexpiring.stop() == 0
+    if client == "accepted":
+        del unexpiring.flags[-2:]
+    unexpiring.flags += sasl_flags(unexpiring.directory)
+    expire(unexpiring.start(), leases)
+    assert kept_kinds(unexpiring) == ""
+
+
+def test_a_later_lease_runs_the_actions_that_have_passed_the_gap(unexpiring: ThreePorts) -> None:
+    secure(unexpiring, Setup("etcd-users", ()), "")
+    await_diagnosis(unexpiring)
+    other = as_admin(unexpiring, "POST", "/v1/leases?ttl=1h")["lease"]
+    expire(unexpiring, [other, *store_actions(unexpiring, "anonymous", [{"op": "lease.revoke", "id": other}])])
 
 
 def test_the_leases_of_etcd_are_protected_before_they_have_keys(own_node: Start) -> None:

@@ -633,7 +633,7 @@ static const struct operation operations[] = {
      .level = PROTECTED_DATA_LEVEL,
      .args = &protected_data_record,
      .apply = protected_data_store,
-     .about = "Records which kinds of data the leader withholds from clients without credentials."},
+     .about = "Records which kinds of data are protected from clients without credentials."},
 };
 const struct operation *const operation_auth_begin = &operations[OP_BEGIN];
 

@@ -63,7 +63,7 @@ static enum closure closure_of(const struct access_facts *facts, enum client_por
     return remote && !has_acls ? CLOSURE_NETWORK : CLOSURE_NONE;
 }
 
-unsigned access_gap_protected_data(const struct access_gap *gap)
+static unsigned bypassed_data(const struct access_gap *gap)
 {
     unsigned data = 0;
     for (enum client_port other = PORT_HTTP; other < CLIENT_PORTS; other++)
@@ -80,9 +80,16 @@ struct access_gap access_gap_find(const struct access_facts *facts, enum client_
     if (gap.closure) gap.withheld = DATA_ALL | DATA_STATUS;
     for (enum client_port other = PORT_HTTP; other < CLIENT_PORTS; other++)
         gap.bypassed[other] = bypassed(facts, port, other);
-    gap.withheld |= access_gap_protected_data(&gap);
+    gap.withheld |= bypassed_data(&gap);
     if (facts->may_bypass_acl[port]) gap.undecided = open_data(facts, port) & DATA_ZNODES & ~gap.withheld;
     return gap;
+}
+
+unsigned access_gap_protected_data(struct access_facts facts)
+{
+    facts.settings.ports[PORT_HTTP].plain |= facts.settings.has_ports;
+    struct access_gap gap = access_gap_find(&facts, PORT_HTTP);
+    return bypassed_data(&gap);
 }
 
 /* --- messages --- */

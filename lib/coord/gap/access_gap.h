@@ -29,6 +29,7 @@ struct port_addresses {
 /* A struct of zeroes describes a node without ports. */
 struct port_settings {
     struct port_addresses ports[CLIENT_PORTS];
+    bool has_ports; /* It is false in the sandbox, which protects nothing. */
     bool client_ca, requires_certificate, zookeeper_requires_auth;
 };
 
@@ -68,8 +69,9 @@ struct access_gap {
 enum protection access_gap_protection(const struct port_settings *settings, enum client_port port);
 /* A port whose gap the operator has accepted withholds nothing. */
 struct access_gap access_gap_find(const struct access_facts *facts, enum client_port port);
-/* Returns the withheld kinds of data that another port protects, whether or not this port is closed. */
-unsigned access_gap_protected_data(const struct access_gap *gap);
+/* Returns the kinds of data that a plain HTTP address would withhold because some port protects them, whether or not
+ * this node has such an address. */
+unsigned access_gap_protected_data(struct access_facts facts);
 /* Explains why the port withholds some of `data`, and names both remedies. The result ends with a zero byte. */
 struct slice access_gap_describe(const struct access_gap *gap, unsigned data, struct arena *arena);
 /* Returns why a node with these facts must not start, or NULL. A closed port is always a reason. Any other gap is one

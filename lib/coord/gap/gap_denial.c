@@ -1,10 +1,14 @@
 /* See gap_denial.h. */
 #include "coord/gap/gap_denial.h"
 
+bool gap_caller_is_verified(struct rows *rows, const struct caller *caller)
+{
+    return caller->kind == CALLER_ADMIN || (caller->kind != CALLER_NOBODY && access_applies(rows, caller));
+}
+
 const struct access_gap *gap_of_caller(struct rows *rows, const struct caller *caller)
 {
-    if (!caller || !caller->gap || caller->kind == CALLER_ADMIN) return NULL;
-    return caller->kind == CALLER_NOBODY || !access_applies(rows, caller) ? caller->gap : NULL;
+    return caller && caller->gap && !gap_caller_is_verified(rows, caller) ? caller->gap : NULL;
 }
 
 /* As in etcd, the members and the users are protected together with the keys. An access token is valid on the etcd

@@ -5,8 +5,9 @@
 #include "coord/access/access.h"
 #include "coord/gap/access_gap.h"
 
-/* Returns the caller's gap, or NULL if it has none or has a credential that is verified. While access control is off,
- * nothing verifies an access token or a JWT. */
+/* While access control is off, nothing verifies an access token or a JWT. */
+bool gap_caller_is_verified(struct rows *rows, const struct caller *caller);
+/* Returns the caller's gap, or NULL if it has none or has a credential that is verified. */
 const struct access_gap *gap_of_caller(struct rows *rows, const struct caller *caller);
 /* Returns the kinds of data to which the object with this path belongs. Log entries depend on the result for the
  * paths of commands (protected_since.h), so changing it needs a level. */

@@ -110,6 +110,17 @@ bool lease_on_expire_is_authorized(struct apply *apply, uint64_t lease)
            configuration_may_run(apply, row.by, row.operations);
 }
 
+bool lease_on_expire_is_requested(const struct operation *operation, const void *args)
+{
+    const struct operation_item *part;
+    if (operation == operation_lease_create)
+        return ((const struct lease_create_args *)args)->on_expire.count > 0;
+    if (operation->may != MAY_PARTS) return false;
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+        if (lease_on_expire_is_requested(part->operation, part->args)) return true;
+    return false;
+}
+
 /* Queries alone have no effect. They would only let a client store data where it may not write. */
 bool lease_on_expire_accepts(struct apply *apply, struct list operations)
 {

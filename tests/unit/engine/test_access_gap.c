@@ -39,11 +39,27 @@ static void a_gap_stops_only_an_upgrade(void **state)
     arena_free(&arena);
 }
 
+static void protected_data_does_not_depend_on_the_http_address(void **state)
+{
+    (void)state;
+    struct access_facts facts = without_access_control;
+    facts.etcd_auth = true;
+    assert_int_equal(access_gap_protected_data(facts), 0);
+    facts.settings.has_ports = facts.settings.ports[PORT_ETCD].plain = true;
+    assert_int_equal(access_gap_protected_data(facts), DATA_KEYS);
+    facts.settings.ports[PORT_HTTP].tls = facts.settings.client_ca = facts.settings.requires_certificate =
+        true;
+    assert_int_equal(access_gap_protected_data(facts), DATA_ALL);
+    facts.settings.ports[PORT_HTTP].gap_accepted = true;
+    assert_int_equal(access_gap_protected_data(facts), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(required_certificates_protect_only_tls_addresses),
         cmocka_unit_test(a_gap_stops_only_an_upgrade),
+        cmocka_unit_test(protected_data_does_not_depend_on_the_http_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

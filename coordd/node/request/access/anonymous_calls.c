@@ -2,6 +2,7 @@
 #include "coordd/node/request/access/anonymous_calls.h"
 
 #include "coord/gap/gap_denial.h"
+#include "coord/lease/lease_expiry_actions.h"
 #include "coord/primitive/backup.h"
 #include "coord/primitive/gap/request_data.h"
 #include "coordd/node/context.h"
@@ -26,6 +27,8 @@ bool anonymous_calls_hold(struct node *node, struct call *call)
         struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
         *caller = *call->work.caller;
         caller->gap = gap;
+        caller->is_unverified = !node->settings.ports.ports[gap->port].gap_accepted &&
+                                lease_on_expire_is_requested(call->work.operation, call->work.args);
         call->work.caller = caller;
     }
     if (call->work.operation == operation_backup && gap->withheld && data_of(node, call))

@@ -28,6 +28,7 @@ static void derive_gaps(struct open_ports *ports)
         ports->was_open[port] |= !ports->gaps[port].closure;
         ports->gaps[port].closed_since_start = !ports->was_open[port];
     }
+    ports->protected_kinds = access_gap_protected_data(ports->facts);
 }
 
 static void update(struct node *node, const struct apply *entry)
@@ -101,29 +102,17 @@ const char *open_ports_unavailable(const struct node *node)
 
 /* --- turns --- */
 
-/* Until callers are recorded, an entry does not show that its client had a certificate. Such a client must not lose
- * its actions, so a node with a client CA records nothing. */
-static unsigned data_to_record(const struct open_ports *ports)
-{
-    if (ports->facts.settings.client_ca) return 0;
-    return access_gap_protected_data(&ports->gaps[PORT_HTTP]) & (DATA_KEYS | DATA_ZNODES);
-}
-
 static bool records_protected_data(const struct node *node)
 {
     return node->leader.term && node->request.session.id && level_of(node->rows) >= PROTECTED_DATA_LEVEL;
 }
 
-/* A leader that has only just started may not know every protection yet, so it removes none unless `is_complete`.
- * Neither does one with a client CA or without an HTTP address, whose gap does not show how the data is protected. */
+/* A leader that has only just started may not know every protection yet, so it removes none unless `is_complete`. */
 static void record_protected_data(struct node *node, bool is_complete)
 {
     if (!records_protected_data(node)) return;
-    const struct port_settings *settings = &node->settings.ports;
-    const struct port_addresses *http = &settings->ports[PORT_HTTP];
-    bool may_remove = is_complete && !settings->client_ca && (http->plain || http->tls);
     unsigned stored = protected_data_stored(node->rows);
-    struct protected_data data = {data_to_record(&node->request.open_ports) | (may_remove ? 0 : stored)};
+    struct protected_data data = {node->request.open_ports.protected_kinds | (is_complete ? 0 : stored)};
     if (data.kinds != stored) proposals_add_own(node, operation_by_code(PROTECTED_DATA_CODE), &data);
 }
 
@@ -141,10 +130,11 @@ void open_ports_turn(struct node *node)
         ports->enforced[port] = ports->gaps[port].withheld;
     }
     if (changed) watches_access(node->watches);
-    unsigned kinds = data_to_record(ports);
-    if (kinds & ~ports->recorded && !records_protected_data(node)) return;
-    if (kinds & ~ports->recorded) record_protected_data(node, false);
-    ports->recorded = kinds;
+    if (ports->protected_kinds & ~ports->recorded) {
+        if (!records_protected_data(node)) return;
+        record_protected_data(node, false);
+    }
+    ports->recorded = ports->protected_kinds;
 }
 
 void open_ports_tick(struct node *node, struct symptom_report *report, uint64_t last_backup_ms)

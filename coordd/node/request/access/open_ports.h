@@ -14,8 +14,9 @@ struct open_ports {
     struct access_gap gaps[CLIENT_PORTS]; /* The callers of calls and streams point to these. */
     unsigned enforced[CLIENT_PORTS];      /* What each port withheld when the streams were last checked. */
     bool was_open[CLIENT_PORTS];
-    unsigned
-        recorded; /* The protected data that this node has recorded as the leader (coord/gap/protected_since.h). */
+    /* The kinds of data that are protected, and those that this node has recorded as the leader
+     * (coord/gap/protected_since.h). */
+    unsigned protected_kinds, recorded;
     bool awaits_members; /* The node is being upgraded, and does not know the other members' settings yet. */
     bool refused;        /* Those settings have shown a gap, so the process is stopping. */
 };

@@ -58,12 +58,13 @@ static void add(struct node *node, struct proposal *proposal, bool admitted)
     if (admitted) CHAIN_APPEND(&node->request.proposals.queued, proposal, link);
 }
 
-/* Returns the call's guard, with the caller added if access control or the journal needs it. Returns NULL
- * if the command needs no guard. */
+/* Returns the call's guard, with the caller added if access control, the journal or a gap needs it. Returns
+ * NULL if the command needs no guard. */
 static const void *guard_of(const struct node *node, struct call *call)
 {
-    bool wanted =
-        call->work.caller && (node->request.authorization.needs_callers || call->work.caller->request.size);
+    const struct caller *caller = call->work.caller;
+    bool wanted = caller && (node->request.authorization.needs_callers || caller->request.size ||
+                             caller->is_unverified);
     if (!wanted) return call->work.guard;
     struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
     struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
@@ -72,7 +73,7 @@ static const void *guard_of(const struct node *node, struct call *call)
         *guard = *(const struct guarded_args *)call->work.guard;
     else
         guard->operation = (struct list){item, 1};
-    guard->by = call->work.caller;
+    guard->by = caller;
     return guard;
 }
 

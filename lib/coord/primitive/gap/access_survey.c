@@ -146,15 +146,14 @@ static void follow_entry(struct acl_search *search, struct apply *apply, const s
     }
 }
 
-static bool depends_on_acls(struct access_facts facts, enum client_port searched)
+static bool depends_on_acls(struct access_facts without, enum client_port searched)
 {
-    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++) {
-        facts.bypasses_acl[searched] = false;
-        unsigned withheld = access_gap_find(&facts, port).withheld;
-        facts.bypasses_acl[searched] = true;
-        if (access_gap_find(&facts, port).withheld != withheld) return true;
-    }
-    return false;
+    struct access_facts with = without;
+    without.bypasses_acl[searched] = false;
+    with.bypasses_acl[searched] = true;
+    for (enum client_port port = PORT_HTTP; port < CLIENT_PORTS; port++)
+        if (access_gap_find(&with, port).withheld != access_gap_find(&without, port).withheld) return true;
+    return access_gap_protected_data(with) != access_gap_protected_data(without);
 }
 
 /* --- steps --- */
