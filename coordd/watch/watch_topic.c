@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "coord/gap/gap_denial.h"
 #include "coordd/watch/watch_internal.h"
 
 static uint64_t hash_of(const struct watch_scope *scope)
@@ -180,6 +181,8 @@ struct topic **topics_of(const struct topics *topics, struct slice path, struct 
 bool topic_wants(const struct topic *topic, const struct event *event)
 {
     if (!reader_sees(topic->reader, event->path)) return false;
+    if (topic->prefix && topic->reader && gap_hides_from_prefix(topic->reader->gap, event->path))
+        return false;
     for (size_t i = 0; i < topic->type_count; i++)
         if (slice_is(topic->types[i], event->kind->name)) return true;
     return !topic->type_count;

@@ -432,11 +432,30 @@ def test_the_leases_of_etcd_are_protected_before_they_have_keys(own_node: Start)
     lease = f"/v1/leases/L{node.gateway().grant():x}"
     add_root(node.gateway())
     requests = [("GET", lease), ("POST", f"{lease}/renew"), ("DELETE", lease), ("GET", "/v1/watch?prefix=/leases/&since=1"),
-                ("PUT", "/v1/quotas/leases?paths=/leases/&max_bytes=1")]
+                ("GET", f"/v1/watch?path={lease[3:]}&since=1"), ("PUT", "/v1/quotas/leases?paths=/leases/&max_bytes=1")]
     for method, path in requests:
         with contextlib.closing(node.connection(None)) as connection:
             connection.request(method, path)
             assert connection.getresponse().status == 401, (method, path)
+
+
+def test_a_watch_on_everything_omits_the_leases_of_etcd(own_node: Start) -> None:
+    node = own_node(kind=ThreePorts)
+    own = as_admin(node, "POST", "/v1/leases?ttl=1h")["lease"]
+    add_root(node.gateway())
+    with Client(node.port) as everything, Client(node.port) as one:
+        everything.send("GET", "/v1/watch?prefix=/")
+        one.send("GET", f"/v1/watch?path=/leases/{own}")
+        of_everything, of_one = everything.connection.getresponse(), one.connection.getresponse()
+        lease = f"L{login(node, 'root').grant():x}"
+        as_admin(node, "DELETE", f"/v1/leases/{lease}")
+        as_admin(node, "DELETE", f"/v1/leases/{own}")
+        as_admin(node, "POST", "/v1/locks/last/acquire")
+        assert lease.encode() not in b"".join(itertools.takewhile(lambda line: b"/locks/last" not in line, of_everything))
+        assert any(b"ended" in line for line in of_one)
+    with contextlib.closing(node.connection(None)) as connection:
+        connection.request("GET", f"/v1/watch?path=/leases/{lease}&since=1")
+        assert connection.getresponse().status == 401
 
 
 def test_rows_that_lag_behind_the_protection_do_not_stop_a_start(cluster: ZooKeeperCluster) -> None:

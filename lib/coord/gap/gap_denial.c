@@ -32,6 +32,11 @@ bool gap_hides(const struct access_gap *gap, struct slice path)
     return gap && gap->withheld && (gap->withheld & gap_data_of_path(gap, path));
 }
 
+bool gap_hides_from_prefix(const struct access_gap *gap, struct slice path)
+{
+    return gap && gap->withheld & DATA_KEYS && slice_starts_with(path, SLICE("/leases/"));
+}
+
 bool gap_admits(struct apply *apply, const struct operation *operation, const void *args)
 {
     const struct access_gap *gap = apply->caller->gap;

@@ -16,5 +16,7 @@ unsigned gap_data_of_path(const struct access_gap *gap, struct slice path);
 bool gap_admits(struct apply *apply, const struct operation *operation, const void *args);
 /* Whether a stream or a list must omit the object with this path. `gap` may be NULL. */
 bool gap_hides(const struct access_gap *gap, struct slice path);
+/* Whether a stream on a prefix must also omit it. Such a stream cannot tell the leases of etcd's clients from others. */
+bool gap_hides_from_prefix(const struct access_gap *gap, struct slice path);
 
 #endif

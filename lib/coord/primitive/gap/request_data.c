@@ -68,6 +68,16 @@ static unsigned data_of_quota(struct apply *apply, const struct operation *opera
            (paths ? data_of_prefixes(apply->caller->gap, list_at(paths, args)) : 0);
 }
 
+/* A lease that has ended may have been one of etcd's. */
+static unsigned data_of_watched_lease(struct apply *apply, const struct operation *operation,
+                                      const struct watch_scope *scope)
+{
+    struct lease_row row;
+    uint64_t lease = lease_from_text(slice_skip(scope->path, strlen("/leases/")));
+    if (scope->prefix || !lease_get_stored(apply, lease, &row)) return DATA_KEYS;
+    return data_of_lease(apply, operation, lease);
+}
+
 /* A stream on a prefix that spans several kinds omits the withheld objects. */
 static unsigned data_of_scopes(struct apply *apply, const struct operation *operation, const void *args)
 {
@@ -77,7 +87,8 @@ static unsigned data_of_scopes(struct apply *apply, const struct operation *oper
     for (size_t i = 0; i < request.scope_count; i++) {
         const struct watch_scope *scope = &request.scopes[i];
         data |= gap_data_of_path(apply->caller->gap, scope->path);
-        if (scope->prefix && slice_starts_with(scope->path, SLICE("/leases/"))) data |= DATA_KEYS;
+        if (slice_starts_with(scope->path, SLICE("/leases/")))
+            data |= data_of_watched_lease(apply, operation, scope);
     }
     return data;
 }
