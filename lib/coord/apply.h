@@ -93,6 +93,7 @@ struct apply {
     bool saved_acl;                         /* Output: the entry wrote a znode that has an ACL. */
     bool checked;                           /* Access control is on, and the caller was authorized. */
     bool restricted;                        /* The caller was checked and does not have all rights. */
+    bool is_unverified;                     /* The mark of the request (gap/protected_since.h). */
     struct slice listed;      /* For a restricted caller, the path prefix of the list being built. */
     struct renewal *renewals; /* The leases that an OPERATION_RENEWAL asks to renew. */
     size_t renewal_count;

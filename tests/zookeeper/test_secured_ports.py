@@ -420,6 +420,51 @@ def test_trusted_clients_keep_their_on_expire_actions(unexpiring: ThreePorts, cl
     assert kept_kinds(unexpiring) == ""
 
 
+def test_nested_leases_and_conditions_spare_protected_data(unexpiring: ThreePorts) -> None:
+    def nested(ttl: str, action: dict) -> dict:
+        return {"op": "lease.create", "ttl": ttl, "on_expire": [action]}
+
+    on_key, on_znode, on_queue = ACTIONS.values()
+    unexpiring.flags = [flag for flag in unexpiring.flags if flag not in ("--suspend", "lease.expire")]
+    expire(unexpiring, [])
+    with Client(unexpiring.port) as client:
+        client.request("POST", "/v1/leases", {"ttl": "100ms", "on_expire": [nested("5s", on_key) | {"owner": "inner"}]})
+    inner, = until(lambda: [each["lease"] for each in as_admin(unexpiring, "GET", "/v1/leases")["leases"]
+                            if each["owner"] == "inner"], "the inner lease starts")
+    assert unexpiring.stop() == 0
+    unexpiring.flags += ["--suspend", "lease.expire"]
+    probe = {"op": "txn", "if": [{"op": "kv.get", "key": KNOWN}], "then": [on_queue]}
+    leases = store_actions(unexpiring.start(), "anonymous", [nested("100ms", on_znode), probe])
+    secure(unexpiring, Setup("etcd-users acls", ()), "")
+    expire(unexpiring, [inner, *leases])
+    assert kept_kinds(unexpiring) == "kv znodes queues"
+
+
+def test_a_token_that_was_sent_ahead_of_access_control_counts_as_anonymous(unexpiring: ThreePorts) -> None:
+    with Client(unexpiring.port) as client:
+        leases = [client.request("POST", "/v1/leases", {"ttl": "1s", "on_expire": [ACTIONS["queues/kept"]]},
+                                 {"Authorization": f"Bearer {ADMIN}"})[2]["lease"]]
+    secure(unexpiring, Setup("admin", (), "", ("/queues/*", "read use manage")), "")
+    await_diagnosis(unexpiring)
+    assert unexpiring.stop() == 0
+    unexpiring.flags = [flag for flag in unexpiring.flags if flag not in ("--suspend", "lease.expire")]
+    unexpiring.start()
+    until(lambda: unexpiring.request("GET", "/v1/queues/kept")[0] == 404, f"the actions of {leases} run", pause_s=0.1)
+
+
+def test_a_lagging_follower_opens_no_way_to_protected_keys(tmp_path: Path) -> None:
+    marked = {"op": "lease.create", "on_expire": [{"op": "counter.add", "name": "c"}]}
+    with EtcdCluster(tmp_path, 3, *STEADY, proxied=True) as nodes:
+        nodes.make_leader("n1")
+        assert nodes["n2"].request("PUT", "/v1/kv/secret", KEYS)[0] == 201
+        nodes.proxy.set("n1", "n2", hold=True)
+        add_root(nodes["n1"].gateway())
+        with Client(nodes["n2"].port) as client:
+            client.send("POST", "/v1/txn", {"then": [{"op": "kv.get", "key": "secret"}, marked]})
+            nodes.proxy.heal()
+            assert read_answer(client.connection)[0] in (401, 503, 504)
+
+
 def test_a_later_lease_runs_the_actions_that_have_passed_the_gap(unexpiring: ThreePorts) -> None:
     secure(unexpiring, Setup("etcd-users", ()), "")
     await_diagnosis(unexpiring)

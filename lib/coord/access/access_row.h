@@ -8,7 +8,7 @@ struct access_row {
     bool on;
     uint64_t changed;
     bool on_for_etcd, needs_callers;
-    uint64_t keys_since, znodes_since, other_since; /* See gap/protected_since.h. */
+    uint64_t protected_kinds, keys_since; /* See gap/protected_since.h. */
 };
 
 struct access_row access_row_of(struct rows *rows);

@@ -88,6 +88,7 @@ struct access_gap access_gap_find(const struct access_facts *facts, enum client_
 unsigned access_gap_protected_data(struct access_facts facts)
 {
     facts.settings.ports[PORT_HTTP].plain |= facts.settings.has_ports;
+    facts.settings.ports[PORT_HTTP].gap_accepted = false;
     struct access_gap gap = access_gap_find(&facts, PORT_HTTP);
     return bypassed_data(&gap);
 }

@@ -70,7 +70,7 @@ enum protection access_gap_protection(const struct port_settings *settings, enum
 /* A port whose gap the operator has accepted withholds nothing. */
 struct access_gap access_gap_find(const struct access_facts *facts, enum client_port port);
 /* Returns the kinds of data that a plain HTTP address would withhold because some port protects them, whether or not
- * this node has such an address. */
+ * this node has such an address, and even if it accepts that gap. */
 unsigned access_gap_protected_data(struct access_facts facts);
 /* Explains why the port withholds some of `data`, and names both remedies. The result ends with a zero byte. */
 struct slice access_gap_describe(const struct access_gap *gap, unsigned data, struct arena *arena);

@@ -3,7 +3,8 @@
 
 bool gap_caller_is_verified(struct rows *rows, const struct caller *caller)
 {
-    return caller->kind == CALLER_ADMIN || (caller->kind != CALLER_NOBODY && access_applies(rows, caller));
+    if (!caller || caller->kind == CALLER_NOBODY) return false;
+    return caller->kind == CALLER_ADMIN || access_applies(rows, caller);
 }
 
 const struct access_gap *gap_of_caller(struct rows *rows, const struct caller *caller)

@@ -5,7 +5,7 @@
 #include "coord/access/access.h"
 #include "coord/gap/access_gap.h"
 
-/* While access control is off, nothing verifies an access token or a JWT. */
+/* While access control is off, nothing verifies an access token or a JWT. `caller` may be NULL. */
 bool gap_caller_is_verified(struct rows *rows, const struct caller *caller);
 /* Returns the caller's gap, or NULL if it has none or has a credential that is verified. */
 const struct access_gap *gap_of_caller(struct rows *rows, const struct caller *caller);

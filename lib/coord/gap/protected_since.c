@@ -7,37 +7,42 @@
 static const struct field fields[] = {FIELD(1, UINT, protected_data, kinds, "kinds", .max = DATA_ALL)};
 const struct record protected_data_record = RECORD("protected_data", protected_data, fields);
 
-static uint64_t since(const struct apply *apply, bool is_protected, uint64_t earlier)
-{
-    if (!is_protected) return 0;
-    return earlier ? earlier : apply->index;
-}
-
 void protected_data_store(struct apply *apply, const void *args)
 {
-    uint64_t kinds = ((const struct protected_data *)args)->kinds;
     struct access_row row = access_row_of(apply->rows);
-    row.keys_since = since(apply, kinds & DATA_KEYS, row.keys_since);
-    row.znodes_since = since(apply, kinds & DATA_ZNODES, row.znodes_since);
-    row.other_since = since(apply, kinds & DATA_OTHER, row.other_since);
+    row.protected_kinds = ((const struct protected_data *)args)->kinds;
+    if (!(row.protected_kinds & DATA_KEYS))
+        row.keys_since = 0;
+    else if (!row.keys_since)
+        row.keys_since = apply->index;
     access_row_store(apply, row);
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
 }
 
-static unsigned kinds_after(struct access_row row, uint64_t index)
-{
-    return (row.keys_since > index ? DATA_KEYS : 0) | (row.znodes_since > index ? DATA_ZNODES : 0) |
-           (row.other_since > index ? DATA_OTHER : 0);
-}
-
 unsigned protected_data_stored(struct rows *rows)
 {
-    return kinds_after(access_row_of(rows), 0);
+    return (unsigned)access_row_of(rows).protected_kinds;
 }
 
-unsigned protected_data_after(struct rows *rows, uint64_t created, const struct caller *by)
+/* Queries count too, because a condition reveals what it reads. */
+static unsigned data_of(const struct operation_item *item, unsigned data_of_leases)
 {
-    return by && by->is_unverified && !gap_caller_is_verified(rows, by)
-               ? kinds_after(access_row_of(rows), created)
-               : 0;
+    static const struct access_gap gap;
+    const struct operation *operation = item->operation;
+    const struct operation_item *part;
+    unsigned data = operation->on ? gap_data_of_path(&gap, slice_text(operation->on)) : DATA_OTHER;
+    if (slice_starts_with(slice_text(operation->name), SLICE("lease."))) data |= data_of_leases;
+    for (size_t i = 0; (part = operation_part(operation, item->args, i)); i++)
+        data |= data_of(part, data_of_leases);
+    return data;
+}
+
+/* An action on a lease could end the keys of that lease. The gap has checked that only if keys were protected by then. */
+bool protected_data_concerns(struct rows *rows, struct list operations, uint64_t created)
+{
+    struct access_row row = access_row_of(rows);
+    const struct operation_item *items = operations.items;
+    for (size_t i = 0; row.protected_kinds && i < operations.count; i++)
+        if (data_of(&items[i], row.keys_since > created ? DATA_KEYS : 0) & row.protected_kinds) return true;
+    return false;
 }

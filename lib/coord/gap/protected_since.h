@@ -1,9 +1,8 @@
-/* Keeps the on_expire actions that a client without credentials has stored from changing data that was protected later.
+/* Keeps the on_expire actions of a client without credentials away from data that was protected after its request.
  *
  * The gap of a port depends on one node's settings, but all replicas must agree on whether the actions run. Entries
- * therefore carry both facts. The client's node marks the caller as `is_unverified`, and the leader records which kinds
- * of data are protected. The state keeps the index at which each kind was added. A later lease needs no check, because
- * its request has passed the gap. */
+ * therefore carry both facts. The client's node marks the request as `is_unverified`, and the leader records which kinds
+ * of data are protected. */
 #ifndef COORDD_COORD_GAP_PROTECTED_SINCE_H
 #define COORDD_COORD_GAP_PROTECTED_SINCE_H
 
@@ -19,8 +18,7 @@ extern const struct record protected_data_record;
 void protected_data_store(struct apply *apply, const void *args);
 unsigned protected_data_stored(struct rows *rows);
 
-/* Returns the kinds of data that were protected after the entry `created`, or 0 if the gaps do not apply to the
- * stored caller `by`, which may be NULL. */
-unsigned protected_data_after(struct rows *rows, uint64_t created, const struct caller *by);
+/* Whether the actions, which the entry `created` has stored, read or change protected data. */
+bool protected_data_concerns(struct rows *rows, struct list operations, uint64_t created);
 
 #endif

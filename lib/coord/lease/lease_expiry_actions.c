@@ -24,6 +24,7 @@ struct on_expire {
     struct slice owner;
     struct list operations;  /* struct operation_item */
     const struct caller *by; /* The caller that stored the actions, or NULL if there was none. */
+    bool is_unverified;      /* See gap/protected_since.h. */
     uint64_t lease;
     CHAIN_LINK(on_expire) link; /* The leases that expired in the same entry. */
 };
@@ -31,6 +32,7 @@ static const struct field row_fields[] = {
     FIELD(1, TEXT, on_expire, owner, "owner"),
     FIELD(2, OPERATIONS, on_expire, operations, "operations", .among = primitives),
     FIELD(3, RECORD, on_expire, by, "by", .record = &caller_record),
+    FIELD(4, BOOL, on_expire, is_unverified, "is_unverified", .level = 11),
 };
 static const struct record row_record = RECORD("on_expire", on_expire, row_fields);
 
@@ -86,19 +88,10 @@ struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *by
     return actions_of(apply->arena, row.operations);
 }
 
-/* An action on a lease could end the keys of that lease. */
-static bool changes_protected_data(struct apply *apply, const struct on_expire *row, uint64_t lease)
+static bool concerns_protected_data(struct apply *apply, const struct on_expire *row, uint64_t lease)
 {
-    struct access_gap gap = {.withheld =
-                                 protected_data_after(apply->rows, lease >> LEASE_ENTRY_BITS, row->by)};
-    if (!gap.withheld) return false;
-    struct list list = actions_of(apply->arena, row->operations);
-    const struct action *actions = list.items;
-    for (size_t i = 0; i < list.count; i++)
-        if (gap_hides(&gap, actions[i].path) ||
-            (gap.withheld & DATA_KEYS && slice_starts_with(actions[i].operation, SLICE("lease."))))
-            return true;
-    return false;
+    return row->is_unverified && !gap_caller_is_verified(apply->rows, row->by) &&
+           protected_data_concerns(apply->rows, row->operations, lease >> LEASE_ENTRY_BITS);
 }
 
 bool lease_on_expire_is_authorized(struct apply *apply, uint64_t lease)
@@ -106,7 +99,7 @@ bool lease_on_expire_is_authorized(struct apply *apply, uint64_t lease)
     struct key key = key_numbered(KEY_ON_EXPIRE, lease);
     struct on_expire row;
     CHECK(row_get(apply, key_slice(&key), &row_record, &row));
-    return !changes_protected_data(apply, &row, lease) &&
+    return !concerns_protected_data(apply, &row, lease) &&
            configuration_may_run(apply, row.by, row.operations);
 }
 
@@ -139,6 +132,7 @@ void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, st
     struct key key = key_numbered(KEY_ON_EXPIRE, lease);
     if (!operations.count) return;
     if (rule_holds(apply, RULE_RIGHTS_RECHECKED)) row.by = access_caller_to_store(apply);
+    row.is_unverified = apply->is_unverified && !gap_caller_is_verified(apply->rows, apply->caller);
     row_put(apply, key_slice(&key), &row_record, &row);
     lease_attach(apply, lease, lease_primitive.code, slice_of(NULL, 0));
 }
@@ -199,9 +193,9 @@ void lease_expiry_actions_run(struct apply *apply)
         struct lease_done *done = arena_alloc(apply->arena, sizeof *done);
         apply->budget_spent = apply->bytes_moved = 0; /* The actions of each lease have a separate budget. */
         const struct caller *by = configuration_caller(apply, row->by);
-        struct slice refusal = changes_protected_data(apply, row, row->lease)
+        struct slice refusal = concerns_protected_data(apply, row, row->lease)
                                    ? SLICE("unauthenticated")
-                                   : txn_together(apply, by, row->operations);
+                                   : txn_together(apply, by, row->is_unverified, row->operations);
         *done = (struct lease_done){row->lease, row->owner, refusal};
         event_add(apply, &lease_primitive, LEASE_ON_EXPIRE,
                   arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->lease), done, 0);

@@ -59,7 +59,8 @@ bool txn_accepts(struct apply *apply, struct list operations);
 /* Runs such stored operations atomically, with the rights that `by` has now. The current log entry must
  * come from a node, not from a client. Returns an empty string on success, or else which operation failed
  * and why. */
-struct slice txn_together(struct apply *apply, const struct caller *by, struct list operations);
+struct slice txn_together(struct apply *apply, const struct caller *by, bool is_unverified,
+                          struct list operations);
 
 /* Adds a successful operation to the journal if a client requested it and it is privileged (operation.h). */
 void txn_note(struct apply *apply, const struct operation_item *item, const struct answer *answer);
@@ -80,6 +81,8 @@ struct guarded_args {
     struct slice batch_key;
     uint64_t batch_size;
     uint64_t attempt; /* The request takes over the wait of an attempt with a lower number. */
+    /* The request stores on_expire actions, and the gap of its port applies to it (gap/protected_since.h). */
+    bool is_unverified;
 };
 extern const struct operation *const operation_guarded;
 void guarded_apply(struct apply *apply, const void *args);

@@ -51,7 +51,7 @@ static void protected_data_does_not_depend_on_the_http_address(void **state)
         true;
     assert_int_equal(access_gap_protected_data(facts), DATA_ALL);
     facts.settings.ports[PORT_HTTP].gap_accepted = true;
-    assert_int_equal(access_gap_protected_data(facts), 0);
+    assert_int_equal(access_gap_protected_data(facts), DATA_ALL);
 }
 
 int main(void)

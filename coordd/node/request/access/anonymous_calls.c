@@ -27,8 +27,6 @@ bool anonymous_calls_hold(struct node *node, struct call *call)
         struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
         *caller = *call->work.caller;
         caller->gap = gap;
-        caller->is_unverified = !node->settings.ports.ports[gap->port].gap_accepted &&
-                                lease_on_expire_is_requested(call->work.operation, call->work.args);
         call->work.caller = caller;
     }
     if (call->work.operation == operation_backup && gap->withheld && data_of(node, call))
@@ -58,4 +56,12 @@ bool anonymous_calls_need_read_index(struct node *node, const struct call *call)
     bool may_lag = escapes_check && !node->leader.term && !caller->via_etcd;
     unsigned doubtful = caller->gap->withheld | (may_lag ? DATA_KEYS | DATA_ZNODES : 0);
     return doubtful && (doubtful & data_of(node, call));
+}
+
+bool anonymous_calls_need_mark(const struct node *node, const struct call *call)
+{
+    const struct caller *caller = call->work.caller;
+    return caller && caller->gap && caller->kind != CALLER_ADMIN &&
+           !node->settings.ports.ports[caller->gap->port].gap_accepted &&
+           lease_on_expire_is_requested(call->work.operation, call->work.args);
 }

@@ -11,5 +11,7 @@ struct node;
 bool anonymous_calls_hold(struct node *node, struct call *call);
 /* Whether the gap must be checked after a read round, for a call that no later read checks. */
 bool anonymous_calls_need_read_index(struct node *node, const struct call *call);
+/* Whether the command's entry must be marked as `is_unverified` (coord/gap/protected_since.h). */
+bool anonymous_calls_need_mark(const struct node *node, const struct call *call);
 
 #endif

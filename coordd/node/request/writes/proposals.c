@@ -23,6 +23,7 @@
 #include "coord/lease/lease.h"
 #include "coord/txn/txn.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/access/anonymous_calls.h"
 #include "coordd/node/disk/space_recovery.h"
 #include "coordd/node/disk/space.h"
 #include "coordd/node/propose.h"
@@ -58,14 +59,14 @@ static void add(struct node *node, struct proposal *proposal, bool admitted)
     if (admitted) CHAIN_APPEND(&node->request.proposals.queued, proposal, link);
 }
 
-/* Returns the call's guard, with the caller added if access control, the journal or a gap needs it. Returns
- * NULL if the command needs no guard. */
+/* Returns the call's guard, with the caller added if access control or the journal needs it. Returns NULL
+ * if the command needs no guard. */
 static const void *guard_of(const struct node *node, struct call *call)
 {
-    const struct caller *caller = call->work.caller;
-    bool wanted = caller && (node->request.authorization.needs_callers || caller->request.size ||
-                             caller->is_unverified);
-    if (!wanted) return call->work.guard;
+    bool wanted =
+        call->work.caller && (node->request.authorization.needs_callers || call->work.caller->request.size);
+    bool is_unverified = anonymous_calls_need_mark(node, call);
+    if (!wanted && !is_unverified) return call->work.guard;
     struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
     struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
     *item = (struct operation_item){call->work.operation, call->work.args};
@@ -73,7 +74,8 @@ static const void *guard_of(const struct node *node, struct call *call)
         *guard = *(const struct guarded_args *)call->work.guard;
     else
         guard->operation = (struct list){item, 1};
-    guard->by = caller;
+    if (wanted) guard->by = call->work.caller;
+    guard->is_unverified = is_unverified;
     return guard;
 }
 
