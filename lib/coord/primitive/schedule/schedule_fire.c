@@ -6,9 +6,9 @@
 #include "coord/legacy/details.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/task_add.h"
-#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_overdue.h"
 #include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/primitive/schedule/schedule.h"
@@ -37,8 +37,8 @@ static bool may_still_run(struct schedule *schedule, uint64_t id)
     struct apply *apply = schedule->apply;
     struct task task;
     if (!rule_holds(apply, RULE_FORMER_HOLDERS)) return false;
-    if (!task_get(apply, id, &task)) return task_has_former(apply, schedule->row.config->queue, id);
-    return task.former_wait || (task_is_stopping(&task) && former_must_wait(apply, 0));
+    return task_waits_for_former(apply, id) ||
+           (task_get(apply, id, &task) && task_is_stopping(&task) && former_must_wait(apply, 0));
 }
 
 /* No new task can depend on a task that was deleted while it may still run. */

@@ -15,6 +15,7 @@
 #include "coord/primitive/queue/rows/queue_turns.h"
 #include "coord/primitive/queue/rows/queue_worker.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_retry.h"
@@ -203,6 +204,7 @@ static void check_place(struct checking *checking, const struct task *task)
     CHECK((task->state == TASK_READY) == (task->stage != STAGE_NONE));
     CHECK((task->stage == STAGE_FORMER) == (task->state == TASK_READY && task->former_wait));
     CHECK(!task->former_wait || task->state != TASK_CLAIMED);
+    CHECK((task->former_wait != 0) == task_waits_for_former(&checking->apply, task->id));
     CHECK(!task->blocks_key || task->state == TASK_CLAIMED);
     if (task->blocks_key) tally_blocker(checking, task->queue, task->key);
     if (task->stage == STAGE_READY) {
@@ -390,6 +392,7 @@ static void check_formers(struct checking *checking)
 {
     struct key queues = key_of(KEY_QUEUE);
     struct slice name, value;
+    uint64_t total = 0;
     while (next_row(checking, &queues, &name, &value)) {
         struct queue queue;
         struct former former;
@@ -403,7 +406,9 @@ static void check_formers(struct checking *checking)
             if (claim.blocks_key) tally_blocker(checking, queue.name, claim.key);
         }
         CHECK(count == queue.row.formers);
+        total += count;
     }
+    heirs_check(checking->apply.rows, total);
 }
 
 static void check_lanes(struct checking *checking)

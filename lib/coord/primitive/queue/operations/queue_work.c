@@ -121,8 +121,8 @@ void queue_deferred(struct apply *apply, struct slice tag)
     case WORK_LETTER:
         dead_letter_deferred(apply, rest);
         return;
-    case WORK_COPY_FREE:
-        dead_letter_free_deferred(apply, rest);
+    case WORK_HEIRS:
+        heirs_deferred(apply, rest);
         return;
     case WORK_CONTENTS:
         task_contents_deferred(apply, rest);

@@ -7,10 +7,8 @@
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/task_body.h"
 #include "coord/primitive/queue/rows/task_row.h"
-#include "coord/primitive/queue/transitions/queue_dispatch.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_add.h"
-#include "coord/primitive/queue/transitions/task_former.h"
 
 static bool may_use_dead_letter(const struct queue *queue)
 {
@@ -51,8 +49,6 @@ static void send_letter(struct queue *queue, struct task *task, const struct tas
                              .original = linked ? task : NULL};
     spec.options.dedup = DEDUP_OFF;
     enum outcome outcome = queue_enqueue(apply, queue->config.dead_letter, &spec, &made, &detail);
-    if (outcome == OUTCOME_CREATED && task->former_wait)
-        task_former_add_copy(queue, task, task_id_of(made.id));
     if (outcome != OUTCOME_CREATED || !linked || !task_get(apply, task->id, &stored)) return;
     stored.copy = task->copy = task_id_of(made.id);
     task_put(apply, &stored);
@@ -91,17 +87,4 @@ void dead_letter_deferred(struct apply *apply, struct slice rest)
     if (task.state == TASK_DEAD && read_letter(&queue, &task, &scratch, &body))
         send_letter(&queue, &task, &body);
     arena_free(&scratch);
-}
-
-void dead_letter_free_deferred(struct apply *apply, struct slice rest)
-{
-    struct queue queue;
-    struct task copy;
-    uint64_t id;
-    CHECK(take_u64be(&rest, &id));
-    if (!task_get(apply, id, &copy)) return;
-    queue_load(&queue, apply, copy.queue);
-    task_end_former_wait(&queue, &copy);
-    queue_hand_out(&queue);
-    queue_save(&queue);
 }

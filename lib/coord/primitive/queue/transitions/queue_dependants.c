@@ -6,11 +6,13 @@
 #include "coord/primitive/queue/rows/queue_index.h"
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_timers.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
 #include "coord/primitive/queue/transitions/queue_dispatch.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_overdue.h"
 #include "coord/thresholds.h"
 
@@ -28,10 +30,11 @@ static void fulfil(struct queue *queue, struct task *child, const struct key *ed
 }
 
 /* The end of that wait starts another pass. A read counts toward the entry's budget, so older levels must not do it. */
-static bool has_former_worker(struct apply *apply, uint64_t parent)
+static bool must_wait_for(struct apply *apply, uint64_t parent)
 {
     struct task task;
-    return rule_holds(apply, RULE_FORMER_HOLDERS) && task_get(apply, parent, &task) && task.former_wait;
+    return rule_holds(apply, RULE_FORMER_HOLDERS) && task_get(apply, parent, &task) &&
+           task_delays_dependants(apply, &task);
 }
 
 static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uint64_t id)
@@ -48,7 +51,7 @@ static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uin
         task_end_if_overdue(&queue, &child);
     else if (failed && after_failed(apply, &child, state) == DEP_FAIL_CANCEL)
         task_cancel(&queue, &child, after_reason(apply, parent, state));
-    else if (!failed || !has_former_worker(apply, parent))
+    else if (!failed || !must_wait_for(apply, parent))
         fulfil(&queue, &child, &edge);
     queue_hand_out(&queue);
     queue_save(&queue);
@@ -92,4 +95,27 @@ void dependants_deferred(struct apply *apply, struct slice rest)
             tell_child(apply, pass.parent, pass.state, id);
     }
     if (pass.state == TASK_DONE) rows_delete(apply->rows, key_slice(&key));
+}
+
+static void release_heir(struct apply *apply, uint64_t id)
+{
+    struct queue queue;
+    struct task heir;
+    if (!task_wait_remove(apply, id) || !task_get(apply, id, &heir)) return;
+    queue_load(&queue, apply, heir.queue);
+    task_end_former_wait(&queue, &heir);
+    queue_hand_out(&queue);
+    queue_save(&queue);
+}
+
+void heirs_deferred(struct apply *apply, struct slice rest)
+{
+    uint64_t source, id;
+    CHECK(take_u64be(&rest, &source));
+    if (task_waits_for_former(apply, source)) return; /* The end of this new wait starts another pass. */
+    for (uint32_t looked = 1; (id = heir_take(apply, source)); looked++, apply->steps++) {
+        release_heir(apply, id);
+        if (looked == thresholds.task_step || budget_moved_over(apply, MOVED_DEFER)) break;
+    }
+    heirs_defer(apply, source);
 }

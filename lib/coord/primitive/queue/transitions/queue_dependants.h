@@ -5,5 +5,6 @@
 #include "coord/primitive/queue/queue.h"
 
 void dependants_deferred(struct apply *apply, struct slice rest); /* Handles WORK_DEPENDANTS. */
+void heirs_deferred(struct apply *apply, struct slice rest);      /* Handles WORK_HEIRS. */
 
 #endif

@@ -7,6 +7,7 @@
 #include "coord/primitive/queue/rows/queue_index.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/rows/task_usage.h"
 #include "coord/primitive/queue/transitions/task_preview.h"
@@ -47,13 +48,19 @@ static bool follows_older_dependants(struct apply *apply, const struct task *chi
            may_block_group(apply, parent, child);
 }
 
+bool task_delays_dependants(const struct apply *apply, const struct task *task)
+{
+    return task->former_wait || (task->needs && rule_holds(apply, RULE_FORMER_HOLDERS));
+}
+
 void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_t *state)
 {
     struct key key = edge_key(parent, child->id);
     struct task task;
     CHECK(task_get(apply, parent, &task));
     bool fulfilled = task.state == TASK_DONE && !follows_older_dependants(apply, child, &task);
-    if (task_has_failed(task.state)) fulfilled = child->on_dep_fail == DEP_FAIL_RUN && !task.former_wait;
+    if (task_has_failed(task.state))
+        fulfilled = child->on_dep_fail == DEP_FAIL_RUN && !task_delays_dependants(apply, &task);
     rows_put(apply->rows, key_slice(&key), fulfilled ? SLICE("+") : slice_of(NULL, 0));
     task.dependants++;
     task_put(apply, &task);
@@ -87,10 +94,9 @@ bool task_is_doomed(struct apply *apply, const struct task *task)
     return !after_known(apply, task, &parents);
 }
 
-void dependants_emit(struct queue *queue, const struct task *task)
+void dependants_emit(struct apply *apply, const struct task *task)
 {
-    struct apply *apply = queue->apply;
-    struct edge_pass pass = {.parent = task->id, .state = task->state, .queue = queue->name};
+    struct edge_pass pass = {.parent = task->id, .state = task->state, .queue = task->queue};
     if (!task->dependants) return;
     if (rule_holds(apply, RULE_DEPENDENTS_SETTLED)) {
         struct key key = edge_pass_key(task->id);
@@ -98,7 +104,7 @@ void dependants_emit(struct queue *queue, const struct task *task)
         pass.index = apply->index;
         pass.newest = task_last_id(apply);
     }
-    work_defer_for(apply, QUEUE_CODE, queue->name, edge_pass_tag(apply, &pass));
+    work_defer_for(apply, QUEUE_CODE, task->queue, edge_pass_tag(apply, &pass));
 }
 
 /* Only a dead parent can be redriven, so a child that waited for any other would wait forever. */
@@ -125,9 +131,11 @@ static void let_go(struct apply *apply, struct task *child, uint64_t parent)
     if (!rows_get(apply->rows, key_slice(&key), &value)) return;
     CHECK(child->parents && child->needs >= !value.size);
     child->parents--;
-    child->needs -= !value.size;
+    bool was_needed = !value.size;
+    child->needs -= was_needed;
     rows_delete(apply->rows, key_slice(&key));
     CHECK(task_get(apply, parent, &task) && task.dependants);
+    if (was_needed) heir_add(apply, &task, child);
     task.dependants--;
     if (!task.dependants) task_usage_unpin(apply, &task);
     task_put(apply, &task);
@@ -145,9 +153,18 @@ static bool let_some_go(struct apply *apply, struct task *child, uint64_t from, 
     return end == body.after.count;
 }
 
+/* The same for a child that may have ended earlier, so that the pass over its own dependents has skipped them. */
+static bool let_some_go_late(struct apply *apply, struct task *child, uint64_t from, uint64_t max)
+{
+    bool delayed = task_is_terminal(child->state) && task_delays_dependants(apply, child);
+    bool is_last = let_some_go(apply, child, from, max);
+    if (delayed && !task_delays_dependants(apply, child)) dependants_emit(apply, child);
+    return is_last;
+}
+
 void parents_let_all_go(struct apply *apply, struct task *task)
 {
-    CHECK(let_some_go(apply, task, 0, UINT32_MAX));
+    CHECK(let_some_go_late(apply, task, 0, UINT32_MAX));
 }
 
 static void want_parents(struct apply *apply, const struct task *child, uint64_t from)
@@ -172,6 +189,6 @@ void parents_deferred(struct apply *apply, struct slice rest)
     CHECK(take_u64be(&rest, &id) && take_u64be(&rest, &from));
     if (!task_get(apply, id, &child) || !child.parents) return;
     apply->steps += child.parents;
-    if (!let_some_go(apply, &child, from, thresholds.task_step))
+    if (!let_some_go_late(apply, &child, from, thresholds.task_step))
         want_parents(apply, &child, from + thresholds.task_step);
 }

@@ -15,8 +15,11 @@ bool after_known(struct apply *apply, const struct task *child, struct list *par
 enum dep_fail after_failed(const struct apply *apply, const struct task *child, uint64_t state);
 /* Returns the cancellation reason for a child whose parent is in this state. */
 struct slice after_reason(struct apply *apply, uint64_t parent, uint64_t state);
+/* Whether the dependents of a failed task must not run yet, because it waits for a former worker, or may still inherit
+ * such a wait from a parent that it has not released. */
+bool task_delays_dependants(const struct apply *apply, const struct task *task);
 /* Defers notifying the tasks that depend on a task which has reached a terminal state. */
-void dependants_emit(struct queue *queue, const struct task *task);
+void dependants_emit(struct apply *apply, const struct task *task);
 /* Releases the parents of a terminal task, so that they can be deleted. If there are few, this happens
  * immediately and stores the task. Otherwise it is deferred. */
 void parents_let_go(struct apply *apply, struct task *task);

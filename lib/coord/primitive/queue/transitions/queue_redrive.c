@@ -5,6 +5,7 @@
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/rows/task_scan.h"
 #include "coord/primitive/queue/rows/task_usage.h"
@@ -140,6 +141,12 @@ static void cancel_copy(struct queue *queue, uint64_t id, bool was_enqueued)
         task_forget(queue, &copy);
 }
 
+/* Whether the copy, which may have been deleted, has a former worker of its own. Its original would run concurrently. */
+static bool copy_may_still_run(struct apply *apply, uint64_t original, uint64_t copy)
+{
+    return task_waits_for_former(apply, copy) && !heir_exists(apply, original, copy);
+}
+
 /* Revives a dead task of redrive->queue and cancels its copy. Returns false if nothing was changed. */
 static bool dead_letter_redrive_original(struct redrive *redrive, struct task *task)
 {
@@ -148,6 +155,7 @@ static bool dead_letter_redrive_original(struct redrive *redrive, struct task *t
                     (!task_is_terminal(copy.state) || copy.state == TASK_DEAD);
     if (task->copy_completed && !redrive->force) return false;
     if (has_copy && copy.state == TASK_CLAIMED) return false;
+    if (copy_may_still_run(redrive->queue->apply, task->id, task->copy)) return false;
     if (!task_revive(redrive->queue, task, redrive->looked)) return false;
     if (has_copy) cancel_copy(other_queue(redrive, copy.queue), copy.id, false);
     return true;
@@ -173,6 +181,7 @@ bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy)
     if (copy->state == TASK_CLAIMED) return false;
     task_body(apply, copy, &body);
     uint64_t id = parse_origin(body.origin, &name);
+    if (copy_may_still_run(apply, id, copy->id)) return false;
     struct queue *source = other_queue(redrive, name);
     if (!task_get(apply, id, &original)) {
         /* The original of an unlinked copy may have been redriven and completed before it was deleted. */

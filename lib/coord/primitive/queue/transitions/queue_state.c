@@ -83,7 +83,7 @@ static void settle(struct queue *queue, struct task *task)
     if (task->state == TASK_CLAIMED) lane_claimed(queue, task);
     if (!task_is_terminal(task->state)) return;
     if (task->parents) parents_let_go(queue->apply, task);
-    if (task->dependants) dependants_emit(queue, task);
+    if (task->dependants) dependants_emit(queue->apply, task);
     queue_want_sweep(queue);
     if (!queue->in_batch || task->state != TASK_DONE)
         queue_forget_surplus(queue, (enum task_state)task->state, 1);

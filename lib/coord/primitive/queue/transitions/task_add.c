@@ -8,6 +8,7 @@
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/queue_timers.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/rows/task_usage.h"
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
@@ -228,7 +229,7 @@ static void inherit_failure(struct queue *queue, struct task *copy, const struct
     task_copy_errors(queue->apply, copy, original);
     copy->dead_reason = original->dead_reason;
     copy->history = original->history;
-    copy->former_wait = original->former_wait;
+    heir_add(queue->apply, original, copy);
     queue->row.has_copies = true;
 }
 

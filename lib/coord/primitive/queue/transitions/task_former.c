@@ -4,6 +4,7 @@
 #include "coord/budget.h"
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
 #include "coord/primitive/queue/transitions/queue_lane.h"
@@ -15,7 +16,6 @@ static const struct field note_fields[] = {
     FIELD(3, BOOL, former_claim, holds_group, "holds_group"),
     FIELD(4, BOOL, former_claim, holds_key, "holds_key"),
     FIELD(5, BOOL, former_claim, blocks_key, "blocks_key"),
-    FIELD(6, UINT, former_claim, copy, "copy"),
 };
 static const struct record note_record = RECORD("former_claim", former_claim, note_fields);
 
@@ -58,35 +58,11 @@ void task_take_away(struct queue *queue, struct task *task)
                             .note = former_note(apply, &note_record, &claim)};
     if (!former_add(apply, &former, task_tag(apply, task->id))) return;
     task->former_wait = former.wait;
+    task_wait_add(apply, task->id);
     lane_occupy_all(queue, task);
     if (claim.blocks_key) lane_block_key(queue, task);
     task->holds_group = task->holds_key = task->blocks_key = false;
     queue->row.formers++;
-}
-
-bool task_has_former(struct apply *apply, struct slice queue, uint64_t id)
-{
-    return former_exists(apply, formers_of_task(&(struct queue){.apply = apply, .name = queue}, id));
-}
-
-/* The copy is in another queue, which must not be loaded now. */
-static void free_copy(struct queue *queue, const struct former_claim *claim)
-{
-    struct apply *apply = queue->apply;
-    if (claim->copy)
-        work_defer_for(apply, QUEUE_CODE, queue->name,
-                       queue_work_tag(apply, WORK_COPY_FREE, task_tag(apply, claim->copy)));
-}
-
-void task_former_add_copy(struct queue *queue, const struct task *task, uint64_t copy)
-{
-    struct former former;
-    CHECK(former_get(queue->apply, formers_of_task(queue, task->id), task->token, &former));
-    struct former_claim claim = task_former_claim(queue->apply, &former);
-    free_copy(queue, &claim); /* That of an earlier death, which a redrive has ended. */
-    claim.copy = copy;
-    former.note = former_note(queue->apply, &note_record, &claim);
-    former_store(queue->apply, &former);
 }
 
 void task_end_former_wait(struct queue *queue, struct task *task)
@@ -94,7 +70,7 @@ void task_end_former_wait(struct queue *queue, struct task *task)
     task->former_wait = 0;
     if (task->stage == STAGE_FORMER) lane_enter(queue, task);
     task_put(queue->apply, task);
-    if (task_is_terminal(task->state)) dependants_emit(queue, task);
+    if (task_is_terminal(task->state)) dependants_emit(queue->apply, task);
 }
 
 /* A task that is ready again enters its lanes before the slots are freed, so that it stays ahead of later tasks. */
@@ -105,9 +81,9 @@ void task_former_gone(struct queue *queue, const struct former *former)
     struct task task;
     uint64_t id;
     CHECK(take_u64be(&part, &id));
-    if (task_get(queue->apply, id, &task)) task_end_former_wait(queue, &task);
+    if (task_wait_remove(queue->apply, id) && task_get(queue->apply, id, &task))
+        task_end_former_wait(queue, &task);
     queue_forget_former(queue);
-    free_copy(queue, &claim);
     struct task slots = {.group = claim.group,
                          .key = claim.key,
                          .holds_group = claim.holds_group,

@@ -1,6 +1,6 @@
 /* Claims that are taken away (grant/former.h). The former worker keeps the slots of its group, its key and its queue,
  * also if the task or the queue is deleted. These tasks wait for that worker: the task itself if it becomes ready again,
- * its dead-letter copy, its dependents, and the next owner of its deduplication key. */
+ * its dependents, its heirs (task_heirs.h) with their dependents, and the next owner of its deduplication key. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_TRANSITIONS_TASK_FORMER_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_TRANSITIONS_TASK_FORMER_H
 
@@ -10,7 +10,6 @@
 struct former_claim {
     struct slice group, key;
     bool holds_group, holds_key, blocks_key;
-    uint64_t copy; /* The dead-letter copy that waits, or 0. */
 };
 struct former_claim task_former_claim(struct apply *apply, const struct former *former);
 /* Names the former workers of a queue. */
@@ -20,10 +19,6 @@ uint64_t queue_former_wait(const struct queue *queue);
 
 /* Call this before a claim ends without its worker's consent. It respects queue->assume_dead. */
 void task_take_away(struct queue *queue, struct task *task);
-/* Whether the task, which need not exist any longer, has a former worker. */
-bool task_has_former(struct apply *apply, struct slice queue, uint64_t id);
-/* Records the dead-letter copy that has inherited the task's former_wait. */
-void task_former_add_copy(struct queue *queue, const struct task *task, uint64_t copy);
 
 /* After each of these functions, loaded tasks are stale, and the caller dispatches and saves the queue. */
 

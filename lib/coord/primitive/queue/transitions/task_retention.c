@@ -56,7 +56,7 @@ static void task_forget_or_keep(struct queue *queue, uint64_t id)
     task.since_ms = queue->apply->time_ms;
     task_index_add(queue->apply, task_state_key(&key, &task));
     task_put(queue->apply, &task);
-    if (revisits) dependants_emit(queue, &task);
+    if (revisits) dependants_emit(queue->apply, &task);
 }
 
 /* Dead tasks are unfinished work that can be redriven, so the limit of waiting tasks also applies to them. */
