@@ -196,7 +196,7 @@ void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag,
 /* Returns the shortest wait that outlasts the leader's time if its term is taken away now. */
 uint64_t election_preemption_ms(const struct election *election);
 /* Adds a detail to the error that the candidate has just received, if it could have preempted the leader. */
-void election_explain_preemption(const struct election *election, const struct candidacy *candidacy);
+void election_explain_preemption(struct election *election, const struct candidacy *candidacy);
 void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
 void election_wait_moved(struct apply *apply, struct slice tag, uint64_t wait_ms);
 void election_deferred(struct apply *apply, struct slice tag);

@@ -227,25 +227,44 @@ uint64_t election_preemption_ms(const struct election *election)
     return lease.ttl_ms + lease.ttl_ms / 100 + EXPIRY_MARGIN_MS;
 }
 
-void election_explain_preemption(const struct election *election, const struct candidacy *candidacy)
+/* Finds the first waiting candidate that would be ahead if the campaign were repeated. */
+static bool find_rival(struct election *election, const struct candidacy *candidacy, struct candidacy *rival)
+{
+    struct slice place = {0};
+    while (election_next(election, &place, rival))
+        if (!rival->lease || rival->lease != candidacy->lease) return rival->priority >= candidacy->priority;
+    return false;
+}
+
+static struct slice preemption_obstacle(struct election *election, const struct candidacy *candidacy)
+{
+    struct apply *apply = election->apply;
+    unsigned long long needed_ms = election_preemption_ms(election);
+    struct candidacy rival;
+    if (find_rival(election, candidacy, &rival))
+        return arena_printf(apply->arena,
+                            "a waiting candidate with priority %llu is ahead; use a higher priority, or "
+                            "election.break to elect that candidate",
+                            (unsigned long long)rival.priority);
+    if (needed_ms > ELECTION_WAIT_MAX_MS)
+        return SLICE("the leader's TTL exceeds the longest wait; use ask_to_yield or election.break, or set "
+                     "assume_dead=true if the leader has stopped");
+    return arena_printf(apply->arena,
+                        "the leader needs time to stop; campaign%s with a wait of at least %llums, or set "
+                        "assume_dead=true if the leader has stopped",
+                        apply->in_txn ? " outside a transaction" : "", needed_ms);
+}
+
+void election_explain_preemption(struct election *election, const struct candidacy *candidacy)
 {
     struct apply *apply = election->apply;
     const struct term *leader = election->row.leader;
     if (!candidacy->preempts || !leader || candidacy->priority <= leader->priority ||
         !rule_holds(apply, RULE_FORMER_HOLDERS))
         return;
-    if (election_preemption_ms(election) > ELECTION_WAIT_MAX_MS) {
-        apply->answers.last->detail =
-            SLICE("preempt did not end the term, because the leader's TTL exceeds the longest wait; use "
-                  "ask_to_yield or election.break, or set assume_dead=true if the leader has stopped");
-        return;
-    }
+    struct slice obstacle = preemption_obstacle(election, candidacy);
     apply->answers.last->detail =
-        arena_printf(apply->arena,
-                     "preempt did not end the term, because it needs the first place in the queue and time "
-                     "for the leader to stop; "
-                     "set wait to at least %llums, or set assume_dead=true if the leader has stopped",
-                     (unsigned long long)election_preemption_ms(election));
+        arena_printf(apply->arena, "preempt did not end the term, because %.*s", SLICE_ARGS(obstacle));
 }
 
 void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
