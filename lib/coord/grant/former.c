@@ -5,7 +5,7 @@
 #include "coord/budget.h"
 #include "coord/lease/lease.h"
 
-enum { COMPARED_MAX = 64 }; /* former_wait inspects this many former holders. */
+enum { COMPARED_MAX = 64 }; /* former_wait inspects this many former holders of a part. */
 #define TIMER_OWNER "former-holder"
 
 enum assume_dead former_default = ASSUME_ALIVE;
@@ -32,7 +32,7 @@ bool former_must_wait(const struct apply *apply, uint64_t assume_dead)
 
 /* --- rows --- */
 
-static struct key object_key(struct former_object object)
+struct key former_prefix(struct former_object object)
 {
     struct key key = key_of(KEY_FORMER);
     key_byte(&key, object.primitive);
@@ -43,8 +43,27 @@ static struct key object_key(struct former_object object)
 
 static struct key row_key(struct former_object object, uint64_t token)
 {
-    struct key key = object_key(object);
+    struct key key = former_prefix(object);
     key_number(&key, token);
+    return key;
+}
+
+/* FORMER_CODE is the highest code, so these rows follow all former holders. */
+static struct key ends_prefix(struct former_object object)
+{
+    struct key key = key_of(KEY_FORMER);
+    key_byte(&key, FORMER_CODE);
+    key_byte(&key, object.primitive);
+    key_name(&key, object.name);
+    return key;
+}
+
+static struct key end_key(const struct former *former)
+{
+    struct key key = ends_prefix(former->object);
+    key_number(&key, ~former->until_ms);
+    key_bytes(&key, former->object.part);
+    key_number(&key, former->token);
     return key;
 }
 
@@ -86,7 +105,7 @@ void former_of_tag(struct apply *apply, struct slice tag, struct former *former)
 
 bool former_next(struct apply *apply, struct former_object object, struct key *from, struct former *former)
 {
-    struct key first = object_key(object);
+    struct key first = former_prefix(object);
     struct slice key;
     if (!from->size) *from = first;
     if (!row_next(apply, from, first.size, &key, &row_record, former)) return false;
@@ -97,7 +116,7 @@ bool former_next(struct apply *apply, struct former_object object, struct key *f
 
 bool former_first(struct apply *apply, struct former_object object, struct former *former)
 {
-    struct key from = object_key(object);
+    struct key from = former_prefix(object);
     struct slice key;
     if (!row_next(apply, &from, from.size, &key, &row_record, former)) return false;
     parse_tag(apply, slice_skip(key, 1), former);
@@ -106,13 +125,23 @@ bool former_first(struct apply *apply, struct former_object object, struct forme
 
 bool former_exists(struct apply *apply, struct former_object object)
 {
-    struct key from = object_key(object);
+    struct key from = former_prefix(object);
     struct slice key, value;
     return rows_next(apply->rows, &from, from.size, &key, &value);
 }
 
+static uint64_t last_wait(struct apply *apply, struct former_object object)
+{
+    struct key from = ends_prefix(object);
+    struct slice key, value;
+    uint64_t wait = 0;
+    if (rows_next(apply->rows, &from, from.size, &key, &value)) CHECK(take_u64be(&value, &wait));
+    return wait;
+}
+
 uint64_t former_wait(struct apply *apply, struct former_object object)
 {
+    if (!object.part.size) return last_wait(apply, object);
     if (!former_exists(apply, object)) return 0; /* This is the common case, and the cheaper search. */
     struct former each, last = {0};
     struct key from = {.size = 0};
@@ -174,6 +203,8 @@ bool former_add(struct apply *apply, struct former *former, struct slice grant_t
         former->max_hold_timer = 0;
     }
     former_store(apply, former);
+    key = end_key(former);
+    rows_set_number(apply->rows, key_slice(&key), former->wait);
     return true;
 }
 
@@ -181,9 +212,9 @@ bool former_add(struct apply *apply, struct former *former, struct slice grant_t
 
 void former_remove(struct apply *apply, const struct former *former)
 {
-    struct key key = row_key(former->object, former->token);
+    struct key key = row_key(former->object, former->token), end = end_key(former);
     const uint64_t leases[] = {former->lease, former->timer, former->max_hold_timer};
-    CHECK(row_delete(apply, key_slice(&key)));
+    CHECK(row_delete(apply, key_slice(&key)) && rows_delete(apply->rows, key_slice(&end)));
     for (size_t i = 0; i < sizeof leases / sizeof *leases; i++)
         if (leases[i]) lease_detach(apply, leases[i], FORMER_CODE, tag_of(&key));
 }
@@ -254,8 +285,17 @@ static void check(struct rows *rows, struct arena *arena)
     struct former former;
     struct lease_row lease;
     uint64_t attachments = 0;
-    while (row_next(&apply, &from, 1, &key, &row_record, &former)) {
+    uint64_t ends = 0;
+    while (rows_next(rows, &from, 1, &key, &value)) {
         struct slice tag = arena_copy(arena, slice_skip(key, 1));
+        if (tag.data[0] == FORMER_CODE) {
+            ends--;
+            continue;
+        }
+        former_of_tag(&apply, tag, &former);
+        struct key end = end_key(&former);
+        CHECK(rows_number(rows, key_slice(&end)) == former.wait);
+        ends++;
         CHECK(primitive_by_code(tag.data[0])->former_ended);
         attachments += check_attached(&apply, former.lease, tag) + check_attached(&apply, former.timer, tag) +
                        check_attached(&apply, former.max_hold_timer, tag);
@@ -263,7 +303,7 @@ static void check(struct rows *rows, struct arena *arena)
     }
     for (long_key_of(&next, KEY_ATTACHMENT); rows_next_long(rows, &next, 1, &key, &value);)
         attachments -= key.data[ATTACHMENT_HEAD - 1] == FORMER_CODE;
-    CHECK(!attachments);
+    CHECK(!attachments && !ends);
 }
 
 const struct primitive former_primitive = {

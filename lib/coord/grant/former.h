@@ -10,7 +10,9 @@
  *
  * The wait therefore has the guarantees of leases across pauses, restarts and leader changes.
  *
- * Row: KEY_FORMER primitive, name 0, part, token -> struct former. The key without its kind is the tag of the attachments.
+ * Rows:
+ *     KEY_FORMER primitive, name 0, part, token -> struct former. The key without its kind is the tag of the attachments.
+ *     KEY_FORMER FORMER_CODE, primitive, name 0, ~until_ms, part, token -> its `wait`; the latest end comes first.
  *
  * Invariant: a former holder is attached to each of its leases, and one of them cannot be renewed. */
 #ifndef COORDD_COORD_GRANT_FORMER_H
@@ -73,6 +75,8 @@ struct slice former_note(struct apply *apply, const struct record *record, const
 void former_read_note(struct apply *apply, const struct former *former, const struct record *record,
                       void *data);
 
+/* The first key of the object's former holders, at which former_next can resume a wider scan. */
+struct key former_prefix(struct former_object object);
 bool former_get(struct apply *apply, struct former_object object, uint64_t token, struct former *former);
 /* Iterates over the former holders of an object. Set from->size to 0 first. */
 bool former_next(struct apply *apply, struct former_object object, struct key *from, struct former *former);
@@ -80,7 +84,8 @@ bool former_next(struct apply *apply, struct former_object object, struct key *f
 void former_of_tag(struct apply *apply, struct slice tag, struct former *former);
 bool former_first(struct apply *apply, struct former_object object, struct former *former);
 bool former_exists(struct apply *apply, struct former_object object);
-/* Returns the `wait` that ends last among the object's first former holders, or 0 if it has none. */
+/* Returns the `wait` with the latest `until_ms`, or 0 if the object has no former holder. With a `part`, it compares only
+ * the first few. */
 uint64_t former_wait(struct apply *apply, struct former_object object);
 /* Whether the caller may speak for the former holder. */
 bool former_is_own(struct apply *apply, const struct former *former);

@@ -2,6 +2,9 @@
 /* The wait for a former holder, where a script cannot show it. The scripts named *_taken_away have the other rules. */
 #include "coord/grant/former.h"
 #include "coord/lease/lease.h"
+#include "coord/primitive/lock/lock.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
+#include "coord/thresholds.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 
@@ -163,6 +166,82 @@ static void below_level_11_no_dependent_reads_its_parent_for_a_former_worker(voi
     assert_in_range(apply.bytes_moved, PROGRESS, DEPENDENTS * PROGRESS - 1);
 }
 
+static void run_deferred(struct coord_world *world)
+{
+    while (coord_has_deferred(world->rows)) coord_world_do(world, operation_deferred->name, "{}");
+}
+
+static bool can_claim(struct coord_world *world, const char *queue)
+{
+    DO("queue.claim", "{\"queue\":\"%s\"}", queue);
+    return !coord_world_says(world, "\"tasks\":[]");
+}
+
+static void a_dependent_waits_while_its_parent_releases_many_parents(void **state)
+{
+    struct coord_world *world = *state;
+    const struct thresholds usual = thresholds;
+    thresholds.task_parents = thresholds.task_step = 1;
+    for (int i = 0; i < 2; i++) DO("queue.enqueue", "{\"queue\":\"idle\"}");
+    DO("queue.enqueue", "{\"queue\":\"a\"}");
+    DO("queue.enqueue", "{\"queue\":\"b\",\"after\":[\"1\",\"2\",\"3\"]}");
+    DO("queue.enqueue", "{\"queue\":\"b\",\"after\":[\"1\",\"2\"]}");
+    DO("queue.enqueue", "{\"queue\":\"waits\",\"after\":[\"4\"],\"on_dep_fail\":\"run\"}");
+    DO("queue.enqueue", "{\"queue\":\"runs\",\"after\":[\"5\"],\"on_dep_fail\":\"run\"}");
+    assert_true(can_claim(world, "a"));
+    DO("queue.cancel", "{\"queue\":\"a\",\"id\":\"3\",\"grace\":\"0s\"}");
+    DO("queue.cancel", "{\"queue\":\"b\",\"id\":\"4\"}");
+    DO("queue.cancel", "{\"queue\":\"b\",\"id\":\"5\"}");
+    DO("queue.enqueue", "{\"queue\":\"waits\",\"after\":[\"4\"],\"on_dep_fail\":\"run\"}");
+    run_deferred(world);
+    thresholds = usual;
+    assert_false(can_claim(world, "waits"));
+    assert_true(can_claim(world, "runs"));
+    DO("queue.cancel", "{\"queue\":\"a\",\"id\":\"3\",\"assume_dead\":true}");
+    run_deferred(world);
+    assert_true(can_claim(world, "waits") && can_claim(world, "waits"));
+}
+
+static void the_longest_of_many_waits_is_reported(void **state)
+{
+    enum { HOLDERS = 70 };
+    struct coord_world *world = *state;
+    struct apply apply;
+    for (int i = 1; i <= HOLDERS; i++)
+        DO("lock.acquire", "{\"name\":\"a\",\"mode\":\"shared\",\"ttl\":\"%ds\"}", 10 + i);
+    uint64_t longest = world->index << LEASE_ENTRY_BITS;
+    DO("lock.break", "{\"name\":\"a\"}");
+    begin_reading(world, &apply);
+    assert_int_equal(former_wait(&apply, (struct former_object){.primitive = LOCK_CODE, .name = SLICE("a")}),
+                     longest);
+}
+
+static void one_declaration_ends_any_number_of_waits_but_no_later_one(void **state)
+{
+    struct coord_world *world = *state;
+    const struct thresholds usual = thresholds;
+    thresholds.deleted_tasks = 2;
+    DO("queue.put", "{\"queue\":\"q\",\"group_concurrency\":0}");
+    for (int i = 0; i < 7; i++)
+        DO("queue.enqueue", "{\"queue\":\"q\",\"group\":\"%s\"}", i == 3 ? "kept" : "g");
+    DO("queue.claim", "{\"queue\":\"q\",\"max\":7}");
+    DO("queue.purge", "{\"queue\":\"q\",\"state\":\"claimed\"}");
+    DO("queue.purge", "{\"queue\":\"q\",\"state\":\"claimed\",\"group\":\"g\",\"assume_dead\":true}");
+    DO("queue.enqueue", "{\"queue\":\"q\",\"group\":\"g\"}");
+    assert_true(can_claim(world, "q"));
+    DO("queue.delete", "{\"queue\":\"q\",\"force\":true}");
+    run_deferred(world);
+    struct apply apply;
+    begin_reading(world, &apply);
+    for (uint64_t id = 1; id <= 8; id++)
+        assert_int_equal(task_waits_for_former(&apply, id), id == 4 || id == 8);
+    thresholds.deleted_tasks = 1;
+    assert_int_equal(DO("queue.delete", "{\"queue\":\"q\",\"assume_dead\":true}"), OUTCOME_OK);
+    run_deferred(world);
+    thresholds = usual;
+    assert_int_equal(DO("queue.delete", "{\"queue\":\"q\",\"assume_dead\":true}"), OUTCOME_QUEUE_NOT_FOUND);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +253,9 @@ int main(void)
         COORD_TEST(a_run_is_a_fence_until_it_is_taken_away),
         COORD_TEST(a_join_that_was_stored_below_level_11_declares_nothing),
         COORD_TEST(below_level_11_no_dependent_reads_its_parent_for_a_former_worker),
+        COORD_TEST(a_dependent_waits_while_its_parent_releases_many_parents),
+        COORD_TEST(the_longest_of_many_waits_is_reported),
+        COORD_TEST(one_declaration_ends_any_number_of_waits_but_no_later_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -121,7 +121,8 @@ static void answer_deletion(struct group *group, const struct group_delete_args 
 {
     if (former_is_declared_dead(group->apply, args->assume_dead))
         former_processes_end(group->apply, (struct former_processes){.group = group->name});
-    former_answer(group->apply, group_former_wait(group, FORMER_MEMBER), slice_of(NULL, 0));
+    struct former_object all = {.primitive = GROUP_CODE, .name = group->name};
+    former_answer(group->apply, former_wait(group->apply, all), slice_of(NULL, 0));
 }
 
 void group_delete(struct apply *apply, const void *arguments)

@@ -76,7 +76,7 @@ static void remove_queue(struct queue *queue, uint64_t request, uint64_t tasks)
     queue_waiters_end(queue, OUTCOME_QUEUE_NOT_FOUND);
     forget_all(queue);
     if (former_is_declared_dead(queue->apply, queue->assume_dead))
-        queue_formers_remove(queue, 0, slice_of(NULL, 0));
+        queue_formers_remove(queue, slice_of(NULL, 0));
     *result = (struct queue_deleted){queue->name, tasks, queue_former_wait(queue)};
     forget_minutes(queue);
     queue_emit(queue, QUEUE_REMOVED);
@@ -222,7 +222,8 @@ static bool ends_only_waits(struct apply *apply, struct slice name)
 {
     struct queue queue;
     queue_load(&queue, apply, name);
-    if (queue.exists || !queue_formers_remove(&queue, 0, slice_of(NULL, 0))) return false;
+    if (queue.exists || !queue.row.formers) return false;
+    queue_formers_remove(&queue, slice_of(NULL, 0));
     struct queue_deleted *result = arena_alloc(apply->arena, sizeof *result);
     *result = (struct queue_deleted){.queue = name, .former_wait = queue_former_wait(&queue)};
     respond(apply, apply->index, OUTCOME_OK, result);

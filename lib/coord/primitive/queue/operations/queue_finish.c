@@ -194,7 +194,7 @@ void queue_extended(struct apply *apply, const void *arguments, const struct ren
 
 static void declare_dead(struct queue *queue, struct task *task)
 {
-    if (queue_formers_remove(queue, task->id, slice_of(NULL, 0))) task->former_wait = 0;
+    if (task_former_remove(queue, task->id)) task->former_wait = 0;
 }
 
 void queue_cancel(struct apply *apply, const void *arguments)

@@ -93,7 +93,7 @@ void queue_purge(struct apply *apply, const void *arguments)
     }
     if (!args->dry_run) {
         if (args->state == TASK_CLAIMED && former_is_declared_dead(apply, args->assume_dead))
-            queue_formers_remove(&queue, 0, args->group);
+            queue_formers_remove(&queue, args->group);
         queue_hand_out(&queue);
         queue_save(&queue);
     }

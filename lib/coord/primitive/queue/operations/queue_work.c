@@ -12,6 +12,7 @@
 #include "coord/primitive/queue/transitions/queue_lane.h"
 #include "coord/primitive/queue/transitions/queue_renew.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
+#include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_overdue.h"
 #include "coord/primitive/queue/transitions/task_retention.h"
 
@@ -32,6 +33,16 @@ static void lanes_deferred(struct apply *apply, struct slice rest)
     struct queue queue;
     queue_load(&queue, apply, slice_take_until(&rest, 0));
     queue_look_at_lanes(&queue, rest);
+    queue_hand_out(&queue);
+    queue_save(&queue);
+}
+
+static void formers_deferred(struct apply *apply, struct slice rest)
+{
+    struct queue queue;
+    queue_load(&queue, apply, slice_take_until(&rest, 0));
+    queue_formers_remove_rest(&queue, rest);
+    if (!queue.exists) return; /* The queue has been deleted. */
     queue_hand_out(&queue);
     queue_save(&queue);
 }
@@ -123,6 +134,9 @@ void queue_deferred(struct apply *apply, struct slice tag)
         return;
     case WORK_HEIRS:
         heirs_deferred(apply, rest);
+        return;
+    case WORK_FORMERS:
+        formers_deferred(apply, rest);
         return;
     case WORK_CONTENTS:
         task_contents_deferred(apply, rest);

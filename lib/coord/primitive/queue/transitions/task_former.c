@@ -9,6 +9,7 @@
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
 #include "coord/primitive/queue/transitions/queue_lane.h"
 #include "coord/primitive/queue/transitions/task_retry.h"
+#include "coord/thresholds.h"
 
 static const struct field note_fields[] = {
     FIELD(1, TEXT, former_claim, group, "group"),
@@ -34,6 +35,14 @@ struct former_object queue_formers(struct slice queue)
 static struct former_object formers_of_task(const struct queue *queue, uint64_t id)
 {
     return (struct former_object){QUEUE_CODE, queue->name, task_tag(queue->apply, id)};
+}
+
+static uint64_t task_of(const struct former *former)
+{
+    struct slice part = former->object.part;
+    uint64_t id;
+    CHECK(take_u64be(&part, &id));
+    return id;
 }
 
 uint64_t queue_former_wait(const struct queue *queue)
@@ -77,10 +86,8 @@ void task_end_former_wait(struct queue *queue, struct task *task)
 void task_former_gone(struct queue *queue, const struct former *former)
 {
     struct former_claim claim = task_former_claim(queue->apply, former);
-    struct slice part = former->object.part;
     struct task task;
-    uint64_t id;
-    CHECK(take_u64be(&part, &id));
+    uint64_t id = task_of(former);
     if (task_wait_remove(queue->apply, id) && task_get(queue->apply, id, &task))
         task_end_former_wait(queue, &task);
     queue_forget_former(queue);
@@ -101,20 +108,63 @@ bool task_former_finishes(struct queue *queue, uint64_t id, uint64_t token)
     return true;
 }
 
-bool queue_formers_remove(struct queue *queue, uint64_t id, struct slice group)
+static void remove_former(struct queue *queue, const struct former *former)
+{
+    former_remove(queue->apply, former);
+    task_former_gone(queue, former);
+}
+
+bool task_former_remove(struct queue *queue, uint64_t id)
+{
+    struct former former;
+    if (!queue->row.formers || !former_first(queue->apply, formers_of_task(queue, id), &former)) return false;
+    remove_former(queue, &former);
+    return true;
+}
+
+/* A declaration covers the claims with a token below `before`. It has been applied to the tasks below `id`. */
+struct declaration {
+    uint64_t before, id;
+    struct slice group;
+};
+
+static void defer_rest(struct queue *queue, struct declaration dead)
+{
+    struct key rest = {.size = 0};
+    key_name(&rest, queue->name);
+    key_number(&rest, dead.before);
+    key_number(&rest, dead.id);
+    key_bytes(&rest, dead.group);
+    work_defer(queue->apply, QUEUE_CODE, queue_work_tag(queue->apply, WORK_FORMERS, key_slice(&rest)));
+}
+
+static void remove_declared(struct queue *queue, struct declaration dead)
 {
     struct apply *apply = queue->apply;
-    struct former_object object = id ? formers_of_task(queue, id) : queue_formers(queue->name);
-    struct key from = {.size = 0};
+    struct key from = former_prefix(formers_of_task(queue, dead.id));
     struct former former;
-    size_t removed = 0;
-    while (queue->row.formers && removed < QUEUE_MANY_MAX && former_next(apply, object, &from, &former)) {
-        if (!group.size || slice_equal(group, task_former_claim(apply, &former).group)) {
-            former_remove(apply, &former);
-            task_former_gone(queue, &former);
-            removed++;
+    for (uint32_t looked = 0;
+         queue->row.formers && former_next(apply, queue_formers(queue->name), &from, &former); looked++) {
+        if (looked == thresholds.deleted_tasks || (looked && budget_moved_over(apply, MOVED_STOP))) {
+            dead.id = task_of(&former);
+            defer_rest(queue, dead);
+            return;
         }
-        if (budget_moved_over(apply, MOVED_STOP)) break;
+        if (former.token < dead.before &&
+            (!dead.group.size || slice_equal(dead.group, task_former_claim(apply, &former).group)))
+            remove_former(queue, &former);
     }
-    return removed;
+}
+
+void queue_formers_remove(struct queue *queue, struct slice group)
+{
+    remove_declared(queue, (struct declaration){.before = queue->apply->index, .group = group});
+}
+
+void queue_formers_remove_rest(struct queue *queue, struct slice rest)
+{
+    struct declaration dead;
+    CHECK(take_u64be(&rest, &dead.before) && take_u64be(&rest, &dead.id));
+    dead.group = rest;
+    remove_declared(queue, dead);
 }

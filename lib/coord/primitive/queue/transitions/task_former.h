@@ -28,8 +28,11 @@ void task_end_former_wait(struct queue *queue, struct task *task);
 void task_former_gone(struct queue *queue, const struct former *former);
 /* Handles the end of an attempt with a token that is not current. Returns true if that has removed a former worker. */
 bool task_former_finishes(struct queue *queue, uint64_t id, uint64_t token);
-/* Removes former workers that a caller has declared dead, and returns whether there were any. `id` selects one task
- * unless it is 0, and `group` one group unless it is empty. One call removes at most QUEUE_MANY_MAX. */
-bool queue_formers_remove(struct queue *queue, uint64_t id, struct slice group);
+/* Removes the task's former worker, which a caller has declared dead. Returns whether there was one. */
+bool task_former_remove(struct queue *queue, uint64_t id);
+/* The same for all former workers of the queue, or of `group` unless that is empty. WORK_FORMERS continues if there
+ * are many, and calls the second function with what follows the queue's name in its tag. */
+void queue_formers_remove(struct queue *queue, struct slice group);
+void queue_formers_remove_rest(struct queue *queue, struct slice rest);
 
 #endif
