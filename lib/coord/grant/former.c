@@ -182,6 +182,7 @@ bool former_add(struct apply *apply, struct former *former, struct slice grant_t
 {
     struct key key = row_key(former->object, former->token);
     struct lease_row lease, limit;
+    if (!rule_holds(apply, RULE_FORMER_HOLDERS)) return false; /* The read would count toward the budget. */
     /* A transaction can get the same token twice for an object that it deletes in between. */
     if (!lease_get_running(apply, former->lease, &lease) || rows_has(apply->rows, key_slice(&key)))
         return false;

@@ -200,7 +200,11 @@ bool lease_touch(struct apply *apply, uint64_t lease)
 void lease_heard(struct apply *apply, uint64_t lease)
 {
     struct lease_row row;
-    if (lease_get_running(apply, lease, &row)) restart(apply, &row);
+    /* Below level 11, both reads of a large row count toward the entry's budget. */
+    if (lease_get(apply, lease, &row))
+        lease_touch(apply, lease);
+    else if (lease_is_taken(apply, lease) && lease_get_running(apply, lease, &row))
+        restart(apply, &row);
 }
 
 void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)

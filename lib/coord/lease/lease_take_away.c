@@ -14,7 +14,7 @@
 void lease_mark_taken(struct apply *apply, uint64_t lease, enum end_reason reason)
 {
     struct lease_row row;
-    if (!lease_get(apply, lease, &row)) return;
+    if (!rule_holds(apply, RULE_FORMER_HOLDERS) || !lease_get(apply, lease, &row)) return;
     struct key key = lease_row_key(&row);
     row.taken = reason;
     row_put(apply, key_slice(&key), lease_row_record, &row);

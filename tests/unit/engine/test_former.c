@@ -1,5 +1,6 @@
 // links: api lib support
 /* The wait for a former holder, where a script cannot show it. The scripts named *_taken_away have the other rules. */
+#include "coord/budget.h"
 #include "coord/grant/former.h"
 #include "coord/lease/lease.h"
 #include "coord/primitive/lock/lock.h"
@@ -142,13 +143,22 @@ static void a_join_that_was_stored_below_level_11_declares_nothing(void **state)
     assert_true(coord_world_says(world, "\"leader\":null"));
 }
 
+static uint64_t moved_by_deferred_work(struct coord_world *world)
+{
+    struct apply apply;
+    apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
+    coord_apply(&apply, &(struct command){.time_ms = world->time_ms,
+                                          .operation = operation_deferred,
+                                          .args = &(struct deferred_args){0}});
+    return apply.bytes_moved;
+}
+
 /* The bytes that an entry moves decide where its work stops, so an additional read makes replicas diverge. */
 static void below_level_11_no_dependent_reads_its_parent_for_a_former_worker(void **state)
 {
     enum { DEPENDENTS = 20, PROGRESS = 4000 };
     static char text[PROGRESS + 100];
     struct coord_world *world = *state;
-    struct apply apply;
     level_begin(world->rows, FORMER_LEVEL - 1);
     DO("queue.enqueue", "{\"queue\":\"p\"}");
     for (int i = 0; i < DEPENDENTS; i++)
@@ -159,11 +169,24 @@ static void below_level_11_no_dependent_reads_its_parent_for_a_former_worker(voi
              PROGRESS, "");
     assert_int_equal(coord_world_do(world, "queue.progress", text), OUTCOME_OK);
     DO("queue.fail", "{\"queue\":\"p\",\"id\":\"1\",\"token\":%d,\"permanent\":true}", token);
+    assert_in_range(moved_by_deferred_work(world), PROGRESS, DEPENDENTS * PROGRESS - 1);
+}
+
+static void below_level_11_an_abandoned_run_does_not_read_its_ending_lease(void **state)
+{
+    enum { META = 4000 };
+    static char text[META + 100];
+    struct coord_world *world = *state;
+    struct apply apply;
+    level_begin(world->rows, FORMER_LEVEL - 1);
+    snprintf(text, sizeof text, "{\"meta\":\"%*s\"}", META, "");
+    assert_int_equal(coord_world_do(world, "lease.create", text), OUTCOME_CREATED);
+    unsigned long long lease = world->index << LEASE_ENTRY_BITS;
+    assert_int_equal(DO("once.begin", "{\"name\":\"a\",\"lease\":\"L%llx\"}", lease), OUTCOME_CREATED);
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
-    coord_apply(&apply, &(struct command){.time_ms = world->time_ms,
-                                          .operation = operation_deferred,
-                                          .args = &(struct deferred_args){0}});
-    assert_in_range(apply.bytes_moved, PROGRESS, DEPENDENTS * PROGRESS - 1);
+    apply.bytes_moved = MOVED_DEFER + 1;
+    lease_end(&apply, lease, END_REVOKED);
+    assert_in_range(moved_by_deferred_work(world), 2 * META, 3 * META - 1); /* 0.10.0 reads it twice. */
 }
 
 static void run_deferred(struct coord_world *world)
@@ -253,6 +276,7 @@ int main(void)
         COORD_TEST(a_run_is_a_fence_until_it_is_taken_away),
         COORD_TEST(a_join_that_was_stored_below_level_11_declares_nothing),
         COORD_TEST(below_level_11_no_dependent_reads_its_parent_for_a_former_worker),
+        COORD_TEST(below_level_11_an_abandoned_run_does_not_read_its_ending_lease),
         COORD_TEST(a_dependent_waits_while_its_parent_releases_many_parents),
         COORD_TEST(the_longest_of_many_waits_is_reported),
         COORD_TEST(one_declaration_ends_any_number_of_waits_but_no_later_one),
