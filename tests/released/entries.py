@@ -98,9 +98,9 @@ def recorded(command: list[str | Path], level: int, **variables: str) -> list[Li
         return lives_in(file.read())
 
 
-def random_lives(build: Path, level: int, seeds: dict[str, int]) -> list[Life]:
+def random_lives(build: Path, level: int, seeds: dict[str, int], **variables: str) -> list[Life]:
     return [life for case, count in seeds.items()
-            for life in recorded([build / "tests/test_random_all"], level, TEST_CASE=case, SEEDS=f"1 {count}")]
+            for life in recorded([build / "tests/test_random_all"], level, TEST_CASE=case, SEEDS=f"1 {count}", **variables)]
 
 
 def sample(build: Path, level: int) -> list[Life]:

@@ -36,6 +36,8 @@ static uint64_t level_of(struct rows *rows)
 enum { INDEX, TERM, TIME, DIGEST, SIZE, HEAD };
 
 static const char *mode;
+static bool has_budget;       /* The next entry is bulky (entries_kept.h). */
+static uint64_t moved_before; /* With which it begins. */
 
 static const char *apply_one(struct rows *rows, struct arena *arena, const uint64_t *head,
                              struct slice payload)
@@ -45,11 +47,16 @@ static const char *apply_one(struct rows *rows, struct arena *arena, const uint6
     arena_reset(arena);
     apply_begin(&apply, rows, arena, head[INDEX], head[TERM], head[TIME]);
     if (!command_decode(payload, arena, &command)) return "a command that it does not know";
+#if COORDD_LEVEL >= 6
+    if (has_budget) apply.bytes_moved = moved_before;
+#endif
     coord_apply(&apply, &command);
     uint64_t digest = rows_digest(rows);
 #if COORDD_LEVEL >= 6 /* The count decides where large entries stop, so it must not change either. */
     if (apply.level >= 6) digest += apply.bytes_moved;
+    if (has_budget) digest += apply.budget_spent;
 #endif
+    has_budget = false;
     if (strcmp(mode, "digests") == 0)
         printf("digest %llu %llu\n", (unsigned long long)digest, (unsigned long long)level_of(rows));
     return !head[DIGEST] || digest == head[DIGEST] ? NULL : command.operation->name;
@@ -86,6 +93,9 @@ int main(int argc, char **argv)
             kept_bytes = head[TIME];
             wrong = NULL;
             lives++;
+        } else if (!head[TERM] && !head[SIZE]) {
+            has_budget = !wrong;
+            moved_before = head[TIME];
         } else if (!head[TERM]) { /* A number that a restore has stored, outside the log. */
             rows_set_number(rows, buffer_slice(&payload), head[TIME]);
             if (strcmp(mode, "digests") == 0) printf("digest 0 %llu\n", (unsigned long long)level_of(rows));

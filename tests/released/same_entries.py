@@ -10,6 +10,8 @@ from pathlib import Path
 from tests.released import entries
 from tests.released.tree import HERE, releases
 
+BULKY_SEEDS = {entries.PLAIN: 100, entries.CROSSED: 400}
+
 
 def main(build: str, level: int) -> str | int:
     with tempfile.TemporaryDirectory() as directory:
@@ -20,10 +22,13 @@ def main(build: str, level: int) -> str | int:
                    for path in sorted([*HERE.glob(f"{releases()[level - 1]}/entries.xz"), *HERE.glob("rules/*.xz")])}
         # The crossed entries of the other case reach known crashes of older releases.
         sources["test_random_all"] = entries.random_lives(Path(build), level, {entries.PLAIN: 200})
+        if level == len(releases()):
+            sources["test_random_all with ENTRIES_BULKY"] = entries.random_lives(Path(build), level, BULKY_SEEDS, ENTRIES_BULKY="1")
         found = [f"{name}: {each}" for name, lives in sources.items() if lives for each in entries.differences(program, lives)]
-    counts = [sum(map(len, lives)) for lives in sources.values()]
-    print(f"{sum(counts[:-1])} committed and {counts[-1]} new entries")
-    assert any(counts[:-1]) and counts[-1] > 1000
+    new = [sum(map(len, lives)) for name, lives in sources.items() if name.startswith("test_random_all")]
+    committed = sum(len(life) for lives in sources.values() for life in lives) - sum(new)
+    print(f"{committed} committed and {sum(new)} new entries")
+    assert committed and min(new) > 1000
     return "\n".join(found) or 0
 
 

@@ -22,9 +22,16 @@ static inline uint64_t entries_level(void)
     return wanted ? strtoull(wanted, NULL, 10) : 1;
 }
 
+/* With $ENTRIES_BULKY, the lives have rows that count toward the budget (coord/budget.h), and often exceed it. */
+static inline bool entries_are_bulky(void)
+{
+    return entries_file() && getenv("ENTRIES_BULKY");
+}
+
 /* A life begins with an entry of index 0, whose term is the level and whose time is how many bytes of events
  * are kept. If the life raises its level, that entry's digest is the last level. Elsewhere, a digest of 0 is not
- * compared, and a term of 0 stores the time as a number under the payload's key, as a restore does. */
+ * compared, and a term of 0 stores the time as a number under the payload's key, as a restore does. Without a
+ * payload, the time is instead the bytes_moved with which the next entry begins, whose digest then covers budget_spent too. */
 static inline void entry_kept(uint64_t index, uint64_t term, uint64_t time_ms, struct slice payload,
                               uint64_t digest)
 {

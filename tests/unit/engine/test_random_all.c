@@ -365,8 +365,37 @@ static uint64_t level(void)
     return level_of(world->replicas[0].rows);
 }
 
+/* Gives the command and its parts the values that make their rows large. */
+static void enlarge(const struct operation *operation, const void *args)
+{
+    const struct operation_item *part;
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++) enlarge(part->operation, part->args);
+    for (size_t i = 0; i < operation->args->field_count; i++) {
+        const struct field *field = &operation->args->fields[i];
+        if (field->type != FIELD_JSON || field->level > level() || field->max < MOVED_ROW_MIN + 2 ||
+            field->flags & (FIELD_HIDDEN | FIELD_STRING_MAP | FIELD_EITHER))
+            continue;
+        struct slice value = arena_printf(&world->arena, "\"%0*d\"", MOVED_ROW_MIN, 0);
+        memcpy((char *)args + field->offset, &value, sizeof value);
+    }
+}
+
+static void keep_entry(struct slice payload, const struct apply *apply)
+{
+    uint64_t digest = rows_digest(apply->rows) + (level() >= 6 ? apply->bytes_moved : 0);
+    if (entries_are_bulky()) {
+        entry_kept(world->index, 0, world->bytes_moved, slice_of(NULL, 0), 0);
+        digest += apply->budget_spent;
+    }
+    entry_kept(world->index, world->term, world->time_ms, payload, digest);
+}
+
 static void apply_command(const struct operation *operation, const void *args, uint64_t origin)
 {
+    if (entries_are_bulky()) {
+        args = record_copy(operation->args, args, &world->arena, NULL, NULL);
+        enlarge(operation, args);
+    }
     struct buffer payload = {0};
     struct command command = {world->time_ms, operation, origin, origin ? 7 : 0, args, {0}};
     struct apply applies[2];
@@ -381,9 +410,7 @@ static void apply_command(const struct operation *operation, const void *args, u
     for (int i = 0; i < 2; i++) apply_on(&world->replicas[i], buffer_slice(&payload), &applies[i]);
     CHECK(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
     CHECK(rows_digest(world->replicas[0].rows) == rows_digest(world->replicas[1].rows));
-    if (entries_file())
-        entry_kept(world->index, world->term, world->time_ms, buffer_slice(&payload),
-                   rows_digest(world->replicas[0].rows) + (level() >= 6 ? applies[0].bytes_moved : 0));
+    if (entries_file()) keep_entry(buffer_slice(&payload), &applies[0]);
     note_answers(&applies[0]);
     if (!world->checks_rarely || world->index % 16 == 0) {
         for (int i = 0; i < (world->crossing.send ? 1 : 2); i++)
@@ -482,6 +509,19 @@ static void expire_some(void)
         if (!draw(3))
             items[args.items.count++] = (struct lease_expire_item){row.id, draw(5) ? row.generation : 1};
     apply_command(operation_lease_expire, &args, 0);
+}
+
+/* What the leader's lease clock proposes between expiries. */
+static void checkpoint_one(void)
+{
+    struct lease_row row;
+    if (!lease_next(world->replicas[0].rows, &world->arena, draw(world->index) << LEASE_ENTRY_BITS, &row))
+        return;
+    struct lease_silent_item item = {row.id, row.generation, row.ttl_ms};
+    if (draw(2))
+        apply_command(operation_lease_silent, &(struct lease_silent_args){world->term, {&item, 1}}, 0);
+    else
+        apply_command(operation_lease_heard, &(struct lease_heard_args){{&row.id, 1}}, 0);
 }
 
 /* What a leader says it observed of members, some of whom are others by now. */
@@ -607,7 +647,9 @@ static void step(void)
 {
     struct rows *rows = world->replicas[0].rows;
     uint64_t dice = draw(100);
-    if (world->crossing.send && (dice < 62 || !draw(3)))
+    if (entries_are_bulky() && !draw(25))
+        checkpoint_one();
+    else if (world->crossing.send && (dice < 62 || !draw(3)))
         crossed_client();
     else if (dice < 62)
         client();
@@ -707,6 +749,10 @@ static void live(uint64_t seed, const bool *omitted, bool crosses)
     bool guests = !crosses && first == LEVEL_NEWEST && !entries_file() && draw(2);
     for (int i = 0; i < 2 && guests; i++) guests_let_in(world->replicas[i].rows, &world->arena);
     world->tight = first == LEVEL_NEWEST && (crosses ? !draw(4) : seed % 3 != 0) && !entries_file();
+    if (entries_are_bulky()) {
+        world->tight = draw(2);
+        world->lengthy = !world->locks && draw(2);
+    }
     for (int i = 0; i < 3; i++) open_session();
     if (!crosses && first >= 6 && seed % 5 < 2) limit_everything(seed % 5 ? 2000 : 1000000);
     if (crosses) {
