@@ -248,7 +248,7 @@ static void check_edges(struct checking *checking, const struct task *task)
     if (!edges) edges = &none;
     CHECK(task->dependants == edges->dependants);
     CHECK(task_is_terminal(task->state) ? edges->parents <= task->parents : edges->parents == task->parents);
-    if (!task_is_terminal(task->state)) CHECK(task->needs == edges->needs);
+    CHECK(task->needs == edges->needs);
     CHECK(task->state != TASK_BLOCKED || task->needs);
 }
 
