@@ -23,7 +23,7 @@ def main(build: str, level: int) -> str | int:
         # The crossed entries of the other case reach known crashes of older releases.
         sources["test_random_all"] = entries.random_lives(Path(build), level, {entries.PLAIN: 200})
         if level == len(releases()):
-            sources["test_random_all with ENTRIES_BULKY"] = entries.random_lives(Path(build), level, BULKY_SEEDS, ENTRIES_BULKY="1")
+            sources["test_random_all, bulky"] = entries.random_lives(Path(build), level, BULKY_SEEDS, ENTRIES_BULKY="1")
         found = [f"{name}: {each}" for name, lives in sources.items() if lives for each in entries.differences(program, lives)]
     new = [sum(map(len, lives)) for name, lives in sources.items() if name.startswith("test_random_all")]
     committed = sum(len(life) for lives in sources.values() for life in lives) - sum(new)
