@@ -1,6 +1,6 @@
 /* Claims that are taken away (grant/former.h). The former worker keeps the slots of its group, its key and its queue,
  * also if the task or the queue is deleted. These tasks wait for that worker: the task itself if it becomes ready again,
- * its dead-letter copy, its dependents, and the next owner of its deduplication key. */
+ * its dependents, its heirs (task_heirs.h) with their dependents, and the next owner of its deduplication key. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_TRANSITIONS_TASK_FORMER_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_TRANSITIONS_TASK_FORMER_H
 
@@ -10,7 +10,6 @@
 struct former_claim {
     struct slice group, key;
     bool holds_group, holds_key, blocks_key;
-    uint64_t copy; /* The dead-letter copy that waits, or 0. */
 };
 struct former_claim task_former_claim(struct apply *apply, const struct former *former);
 /* Names the former workers of a queue. */
@@ -20,10 +19,6 @@ uint64_t queue_former_wait(const struct queue *queue);
 
 /* Call this before a claim ends without its worker's consent. It respects queue->assume_dead. */
 void task_take_away(struct queue *queue, struct task *task);
-/* Whether the task, which need not exist any longer, has a former worker. */
-bool task_has_former(struct apply *apply, struct slice queue, uint64_t id);
-/* Records the dead-letter copy that has inherited the task's former_wait. */
-void task_former_add_copy(struct queue *queue, const struct task *task, uint64_t copy);
 
 /* After each of these functions, loaded tasks are stale, and the caller dispatches and saves the queue. */
 
@@ -33,8 +28,11 @@ void task_end_former_wait(struct queue *queue, struct task *task);
 void task_former_gone(struct queue *queue, const struct former *former);
 /* Handles the end of an attempt with a token that is not current. Returns true if that has removed a former worker. */
 bool task_former_finishes(struct queue *queue, uint64_t id, uint64_t token);
-/* Removes former workers that a caller has declared dead, and returns whether there were any. `id` selects one task
- * unless it is 0, and `group` one group unless it is empty. One call removes at most QUEUE_MANY_MAX. */
-bool queue_formers_remove(struct queue *queue, uint64_t id, struct slice group);
+/* Removes the task's former worker, which a caller has declared dead. Returns whether there was one. */
+bool task_former_remove(struct queue *queue, uint64_t id);
+/* The same for all former workers of the queue, or of `group` unless that is empty. WORK_FORMERS continues if there
+ * are many, and calls the second function with what follows the queue's name in its tag. */
+void queue_formers_remove(struct queue *queue, struct slice group);
+void queue_formers_remove_rest(struct queue *queue, struct slice rest);
 
 #endif
