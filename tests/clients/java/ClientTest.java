@@ -32,6 +32,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
@@ -288,7 +289,8 @@ class ClientTest {
 
     @Test
     void aLeaderMayBeACallOfAVoidMethod() throws Exception {
-        client.lead("void", LeadOptions.defaults().ttl(LONG), term -> term.check()).await();
+        client.lead("void", LeadOptions.defaults().ttl(LONG), term -> { term.check(); }).await();
+        client.lead("void", LeadOptions.defaults().ttl(LONG), (Term term) -> term.check()).await();
         client.lead("void", LeadOptions.defaults().ttl(LONG), Term::check).await();
     }
 
@@ -514,6 +516,24 @@ class ClientTest {
         work.complete(null);
         assertTrue(client.once("cancelled", options, Grant::check));
         assertFalse(client.onceAsync("cancelled", options, grant -> work).get());
+    }
+
+    @Test
+    void onceWaitsForTheFutureThatItsFunctionReturns() throws Exception {
+        OnceOptions options = OnceOptions.defaults().ttl(LONG);
+        assertThrows(IOException.class, () -> client.once("future", options, run -> CompletableFuture.failedStage(new IOException())));
+        Thread caller = Thread.currentThread();
+        assertThrows(InterruptedException.class, () -> client.once("future", options, run -> {
+            CompletableFuture.runAsync(caller::interrupt);
+            return run.onYield();
+        }));
+        FutureTask<String> work = new FutureTask<>(() -> client.call(Api.onceGet("future")).state());
+        assertTrue(client.once("future", options, run -> {
+            CompletableFuture.runAsync(work);
+            return work;
+        }));
+        assertEquals("running", work.get());
+        assertFalse(client.once("future", options, Grant::token));
     }
 
     @Test

@@ -434,8 +434,11 @@ final class Driver {
         if (text("do").equals("lock") || text("deferred").endsWith("generator")) {
             throw new IllegalArgumentException("this does not compile");
         }
-        return text("do").equals("lead") ? client.leadAsync(text("name"), leadOptions(), term -> later())
-                : client.work(text("queue"), Json.class, workOptions(), task -> later());
+        if (text("do").equals("work")) {
+            return client.work(text("queue"), Json.class, workOptions(), task -> later());
+        }
+        return text("deferred").equals("async") ? client.leadAsync(text("name"), leadOptions(), term -> later())
+                : client.lead(text("name"), leadOptions(), term -> later());
     }
 
     private CompletionStage<Void> later() {

@@ -126,36 +126,53 @@ public final class Client implements AutoCloseable {
      *
      * <p>The candidate campaigns again after a lost term, when the work returns after a request to yield, and while the cluster
      * is unreachable. Otherwise it resigns and ends with the work.
-     *
-     * <p>The term ends when the function returns, so use {@link #leadAsync} for work that returns a future.
      */
+    @SuppressWarnings("overloads")
     public Running lead(String name, LeadOptions options, Callback<Term> work) {
         Candidate candidate = new Candidate(keeper, name, options);
         return new Running(transport, "the candidate of " + name, stop -> candidate.lead(stop, work));
     }
 
     /**
-     * Like {@link #lead}, but the term lasts until the future that the work returns has completed.
-     * Stopping the candidate asks the work to yield, and a loss cancels the future.
+     * Like {@link #lead(String, LeadOptions, Callback)}. If the work returns a future, the term lasts until that has completed.
+     * Stopping the candidate then asks the work to yield, and a loss cancels the future.
      */
+    @SuppressWarnings("overloads")
+    public Running lead(String name, LeadOptions options, GrantFunction<Term> work) {
+        return lead(name, options, (Callback<Term>) work);
+    }
+
+    /** Like {@link #lead(String, LeadOptions, GrantFunction)}, for work that always returns a future. */
     public Running leadAsync(String name, LeadOptions options, LeaderFunction work) {
-        return lead(name, options, term -> Deferred.await(work.apply(term), term));
+        return lead(name, options, work::apply);
     }
 
     /**
      * Runs the work in this thread unless it is already done, and returns whether it ran. While another host runs it, this
      * method waits, and takes over if that run fails. The thread is interrupted when the grant may be lost. The work counts as
-     * done when it returns without an interruption, so use {@link #onceAsync} for work that returns a future.
+     * done when it returns without an interruption.
      *
      * @throws Exception what the work has thrown, or an InterruptedException
      */
+    @SuppressWarnings("overloads")
     public boolean once(String name, OnceOptions options, Callback<Grant> work) throws Exception {
         return new Once(keeper, name, options, work).run();
     }
 
-    /** Like {@link #once}, but the work lasts until its future has completed. Cancelling the call asks the work to yield. */
+    /**
+     * Like {@link #once(String, OnceOptions, Callback)}. If the work returns a future, this method waits until that has completed.
+     * An interruption then asks the work to yield, and a loss cancels the future.
+     *
+     * @throws Exception what the work has thrown, or an InterruptedException
+     */
+    @SuppressWarnings("overloads")
+    public boolean once(String name, OnceOptions options, GrantFunction<Grant> work) throws Exception {
+        return once(name, options, (Callback<Grant>) work);
+    }
+
+    /** The asynchronous form of {@link #once(String, OnceOptions, GrantFunction)}. Cancelling it asks the work to yield. */
     public CompletableFuture<Boolean> onceAsync(String name, OnceOptions options, Function<Grant, CompletionStage<?>> work) {
-        return new Once(keeper, name, options, grant -> Deferred.await(work.apply(grant), grant)).start();
+        return new Once(keeper, name, options, (GrantFunction<Grant>) work::apply).start();
     }
 
     /** Joins a group, and sends heartbeats until the member is closed. */
