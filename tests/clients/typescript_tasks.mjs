@@ -61,12 +61,15 @@ describe("tasks and bursts", () => {
     }
   });
 
-  it("rounds the integers of an unnamed task unless bigints is set", async () => {
-    for (const [bigints, expected] of [[undefined, 2 ** 53], [true, 2n ** 53n + 1n]]) {
+  it("rounds no integer of an unnamed task", async () => {
+    const payload = [2n ** 53n + 1n, 2 ** 53 - 1, 0.5];
+    for (const options of [{}, { bigints: true }]) {
       const stop = new AbortController();
-      await c.enqueue("integers", 2n ** 53n + 1n);
-      await c.work("integers", { bigints, signal: stop.signal }, (task) => stop.abort(task.payload));
-      assert.equal(stop.signal.reason, expected);
+      const id = await c.enqueue("integers", payload);
+      const reads = await Promise.all(Array.from({ length: 20 }, () => c.call("queue.get_task", { queue: "integers", id })));
+      for (const task of reads) assert.deepEqual(task.payload, payload); // Most of these reads share a batch.
+      await c.work("integers", { ...options, signal: stop.signal }, (task) => stop.abort(task.payload));
+      assert.deepEqual(stop.signal.reason, payload);
     }
   });
 

@@ -5,6 +5,7 @@ package coordd_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"reflect"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -230,6 +232,35 @@ func TestAHandlerThatIgnoresItsContextDoesNotBlockTheStop(t *testing.T) {
 	}))
 	if task, err := coordd.Call(background, c, api.QueueGetTaskArgs{Queue: t.Name(), ID: id}); task.State != "ready" {
 		t.Fatal(task, err)
+	}
+}
+
+func TestAnUntypedIntegerIsNotRounded(t *testing.T) {
+	type payload struct {
+		Tree    any
+		Structs map[string]struct{ Value any }
+		Number  json.Number
+	}
+	large := json.Number("-9007199254740993")
+	sent := payload{
+		Tree:    []any{large, float64(1<<53 - 1), 1e30, map[string]any{"large": large, "small": 0.5}},
+		Structs: map[string]struct{ Value any }{"large": {large}, "small": {1.0}}, Number: "1",
+	}
+	c := connect(t, coordd.Config{})
+	id, err := c.Enqueue(background, t.Name(), sent)
+	expect(t, err)
+	var read struct{ Payload *payload }
+	expect(t, c.Call(background, "queue.get_task", api.Args{"queue": t.Name(), "id": id}, &read))
+	ctx, stop := context.WithCancel(background)
+	defer stop()
+	var received payload
+	expect(t, coordd.Work(ctx, c, t.Name(), coordd.WorkOptions{}, func(_ context.Context, task *coordd.Task[payload]) (any, error) {
+		received = task.Payload
+		stop()
+		return nil, nil
+	}))
+	if !reflect.DeepEqual(received, sent) || !reflect.DeepEqual(*read.Payload, sent) {
+		t.Fatalf("%#v\n%#v", received, *read.Payload)
 	}
 }
 

@@ -1,9 +1,7 @@
 package coordd
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -66,14 +64,4 @@ func (c *Client) pollTask(
 		err = nil
 	}
 	return task, arguments.Wait != nil, err
-}
-
-// decodeExactly stores a number in an interface value as a json.Number, because a float64 would round large integers.
-func decodeExactly(data json.RawMessage, value any) error {
-	if len(data) == 0 {
-		return nil
-	}
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.UseNumber()
-	return decoder.Decode(value)
 }

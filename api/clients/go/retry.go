@@ -35,7 +35,7 @@ type reply struct {
 }
 
 func (r reply) decode(result any) error {
-	if err := json.Unmarshal(r.body, result); err != nil {
+	if err := unmarshal(r.body, result); err != nil {
 		return fmt.Errorf("coordd: the request was executed, but its response cannot be decoded: %w", err)
 	}
 	return nil

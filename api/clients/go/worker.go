@@ -2,7 +2,6 @@ package coordd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -43,7 +42,7 @@ func Work[T any](ctx context.Context, c *Client, queue string, options WorkOptio
 	handle func(context.Context, *Task[T]) (any, error)) error {
 	return c.work(ctx, []string{queue}, options, func(ctx context.Context, raw *RawTask) (any, error) {
 		var payload T
-		if err := json.Unmarshal(raw.Payload, &payload); err != nil {
+		if err := unmarshal(raw.Payload, &payload); err != nil {
 			return nil, fmt.Errorf("the payload cannot be decoded: %w", err)
 		}
 		return handle(ctx, withPayload(raw, payload))

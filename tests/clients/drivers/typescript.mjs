@@ -144,7 +144,7 @@ const COMMANDS = {
   pick: (_, { found }, { count }) =>
     ({ members: found.members.map(({ id }) => id), picks: Array.from({ length: count }).flatMap(() => found.pick()?.id ?? []) }),
   work: (scope, c, { queue, deferred, ...options }) =>
-    c.work(queue, { ...options, bigints: true, signal: scope.cancel.signal }, scope.work({ deferred }, scope.handle)),
+    c.work(queue, { ...options, signal: scope.cancel.signal }, scope.work({ deferred }, scope.handle)),
   async watch(scope, c, options) {
     for await (const { revision, reset, events } of c.watch({ ...options, signal: scope.cancel.signal })) {
       emit(scope.id, "batch", { revision, reset, events: events.map(({ type, path }) => ({ type, path })) });

@@ -149,7 +149,7 @@ export type ServeOptions = StallOptions & Options<{
 }>;
 
 export type WorkOptions = ServeOptions & Options<{
-  /** Integers above 2^53 in a task become bigints instead of being rounded. */
+  /** @deprecated It has no effect, because integers above 2^53 always become bigints. */
   bigints: boolean;
 }>;
 

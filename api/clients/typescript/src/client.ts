@@ -174,7 +174,7 @@ export class Coordd implements AsyncDisposable {
   /** Runs the named tasks from all of their queues until `signal` is aborted. */
   async serve(tasks: readonly NamedTask[], options: api.ServeOptions = {}): Promise<void> {
     const handler = dispatcher(tasks, this);
-    await runWorker(this.#keeper, queuesOf(tasks), { ...options, bigints: true }, handler);
+    await runWorker(this.#keeper, queuesOf(tasks), options, handler);
   }
 
   /** Runs `handler` for each task until `signal` is aborted. Its result completes the task, and an error fails it. */

@@ -1,5 +1,6 @@
 // The errors that the library throws, and those with which a task handler ends an attempt.
 
+import { stringify } from "./json.js";
 import type { Duration, ElectionLeader, LockHolder, Task } from "./types.js";
 
 /** The body of an error response. */
@@ -126,5 +127,5 @@ export function requireStarted<T>(result: T, Failure: new (message: string) => E
 /** Rejects a truncated response, whose missing fields would look like absent values. */
 export function requireComplete<T>(value: T): T {
   if (!(value as { response_truncated?: boolean } | null)?.response_truncated) return value;
-  throw new Error(`the request was executed, but only part of its response was stored: ${JSON.stringify(value)}`);
+  throw new Error(`the request was executed, but only part of its response was stored: ${stringify(value)}`);
 }

@@ -11,6 +11,7 @@ import { Gate } from "./gate.js";
 import { ATTEMPT_INTERVALS, hedge } from "./hedge.js";
 import { Host, LOOKUP_INTERVAL } from "./host.js";
 import { JointRenewals, partsOf } from "./joint.js";
+import { parseExactly } from "./json.js";
 import { Pin } from "./pin.js";
 import { testNode } from "./redirect.js";
 import { batchMessage, JOINT_RENEWAL, type BatchItem, type Request } from "./request.js";
@@ -69,7 +70,7 @@ function problemOf(status: number, body: string): Problem {
 
 /** Returns the result or a setback, or throws the error that ends the request. */
 export function interpret(
-  request: Pick<Request, "operation" | "returnsText" | "parse" | "pin">, outcome: Response | Failure, warnings: Warnings,
+  request: Pick<Request, "operation" | "returnsText" | "pin">, outcome: Response | Failure, warnings: Warnings,
 ): { value: unknown } | Setback {
   if ("cause" in outcome) return { ...outcome, ...verdictOnFailure(outcome.sent && !outcome.tlsRejected) };
   if (outcome.tooOld) {
@@ -98,7 +99,7 @@ export function interpret(
   }
   let value = null;
   try {
-    if (status !== 304) value = request.returnsText ? body : body ? request.parse(body) : null;
+    if (status !== 304) value = request.returnsText ? body : body ? parseExactly(body) : null;
   } catch {
     return { cause: "the response is not valid JSON", doubtful: true };
   }
@@ -273,7 +274,7 @@ export class Nodes {
       const outcome = await router.exchange(attempt, batchMessage(groups.map(encodeGroup), pin), 0, limit);
       if ("status" in outcome && outcome.fromNode) this.sandbox = outcome.fromSandbox;
       if ("status" in outcome && NOT_FORWARDED.includes(outcome.status)) return { served: false, outcomes: [] };
-      result = interpret({ operation: "batch", returnsText: false, parse: JSON.parse, pin }, outcome, this.warnings);
+      result = interpret({ operation: "batch", returnsText: false, pin }, outcome, this.warnings);
     } catch {
       return { served: false, outcomes: [] };
     }

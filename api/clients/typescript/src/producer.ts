@@ -212,7 +212,7 @@ export class Producer {
     try {
       const left = Math.min(end - now(), RESULT_WAIT);
       const wait = entered && left > 0 ? left : undefined;
-      const request = new Request("queue.get_task", { queue, id, wait }, { bigints: true, pin });
+      const request = new Request("queue.get_task", { queue, id, wait }, { pin });
       return (await this.keeper.nodes.send<Task | null>(request, { signal })).value;
     } finally {
       if (entered) this.#longPolls.leave();

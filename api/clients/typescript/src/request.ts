@@ -2,7 +2,7 @@
 
 import { PRINTABLE } from "./config.js";
 import { newKey } from "./idempotency.js";
-import { parseExactly, stringify } from "./json.js";
+import { stringify } from "./json.js";
 import { OPERATIONS } from "./operations.js";
 import { Pin } from "./pin.js";
 import { milliseconds } from "./time.js";
@@ -54,8 +54,6 @@ interface RequestOptions {
   repeatable?: boolean;
   lane?: Lane;
   pin?: Pin | undefined;
-  /** Large integers in the response become bigints instead of being rounded. */
-  bigints?: boolean | undefined;
 }
 
 /** Requests queue only behind those of the same lane, and renewals never queue. */
@@ -153,7 +151,6 @@ export class Request {
   readonly returnsText: boolean;
   readonly lane: Lane;
   readonly pin: Pin;
-  readonly parse: (json: string) => unknown;
   key: string | undefined;
   /** A caller who repeats the request with its own key must find the same arguments under that key. */
   readonly canShortenWait: boolean;
@@ -186,7 +183,6 @@ export class Request {
     this.method = row.method;
     this.lane = lane;
     this.pin = options.pin ?? new Pin();
-    this.parse = options.bigints ? parseExactly : JSON.parse;
     this.returnsText = row.returnsText ?? false;
     this.key = key ?? (row.keyed && !repeatable ? newKey() : undefined);
     this.wait = milliseconds(((this.#args.claim ?? args) as Fields).wait ?? row.defaultWait ?? 0, "wait");
@@ -203,7 +199,7 @@ export class Request {
 
   /** Whether this is a first attempt that does not wait, at a write or at a plain read of one object. */
   get batchable(): boolean {
-    if (this.wait || this.lane === "renewal" || this.doubtfulWaits.size || this.parse !== JSON.parse) return false;
+    if (this.wait || this.lane === "renewal" || this.doubtfulWaits.size) return false;
     if (this.#row.keyed) return !BATCHES.has(this.operation) && !this.#fence?.includes("%");
     return this.operation.endsWith(".get") && !!this.#row.path?.endsWith("}") && Object.keys(this.#args).length === 1;
   }

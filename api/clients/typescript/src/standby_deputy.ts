@@ -1,5 +1,6 @@
 // The standby thread's copy of a grant whose renewal is overdue.
 
+import { stringify } from "./json.js";
 import { Tenure, type Renewal } from "./tenure.js";
 import type { Report } from "./standby_protocol.js";
 import type { Slot } from "./standby_slot.js";
@@ -39,7 +40,7 @@ export class Deputy extends Tenure {
   override renewed(sent: number, response: Renewal): void {
     const { limit } = this;
     super.renewed(sent, response);
-    const news = JSON.stringify(this.kind === "member" ? response : [response.yield, response.cancel_requested]);
+    const news = stringify(this.kind === "member" ? response : [response.yield, response.cancel_requested]);
     const graceIsShorter = response.cancel_requested && this.limit < limit;
     if (this.#reported?.news === news && !graceIsShorter && response.expires_in_ms >= this.#reported.lifetime) {
       Atomics.store(this.#reported.repeated, 0, BigInt(Math.floor(sent)));

@@ -6,6 +6,7 @@ import { messageOf } from "./config.js";
 import { newEcho } from "./connection.js";
 import { Refused } from "./errors.js";
 import { RESPONSE_LIMIT } from "./exchange.js";
+import { parseExactly } from "./json.js";
 import type { Keeper } from "./keeper.js";
 import { interpret, needsPacing, type Nodes, type Setback } from "./nodes.js";
 import { isOtherCluster, Pin } from "./pin.js";
@@ -150,7 +151,7 @@ export async function* stream<L>(
       const lines = pending.split("\n");
       pending = lines.pop() ?? "";
       for (const line of lines) {
-        const batch = line.trim() && position.feed(JSON.parse(line));
+        const batch = line.trim() && position.feed(parseExactly(line) as L);
         if (batch) yield batch;
         if (position.streamEnded || signal.aborted) return { cause: "the stream ended" };
       }

@@ -57,7 +57,6 @@ interface Setup<Payload> {
   maxStall: number;
   grace: number;
   onHung: OnHung;
-  bigints: boolean | undefined;
   stopping: AbortSignal;
   /** Aborted when a worker that is stopping must not wait for the cluster any longer. */
   overdue: AbortSignal;
@@ -69,7 +68,7 @@ interface Setup<Payload> {
 export async function work<Payload>(
   keeper: Keeper, queues: string[], options: WorkOptions, handler: Setup<Payload>["handler"],
 ): Promise<void> {
-  const { concurrency = 1, ttl, worker = hostname(), onHung = "wait", bigints, signal } = options;
+  const { concurrency = 1, ttl, worker = hostname(), onHung = "wait", signal } = options;
   if (!Number.isInteger(concurrency) || concurrency < 1) throw new TypeError("concurrency must be an integer of at least 1");
   if (!["wait", "free", "stop"].includes(onHung)) throw new TypeError('onHung must be "wait", "free" or "stop"');
   const grace = milliseconds(options.grace ?? "20s", "grace");
@@ -80,7 +79,7 @@ export async function work<Payload>(
     handler: aroundHandler(keeper.nodes.config.middleware, handler),
     claims: new Claims(queues, { worker, ttl }),
     maxStall: waitOf(options.maxStall, "maxStall"),
-    concurrency, grace, onHung, bigints,
+    concurrency, grace, onHung,
     stopping: stopping.signal,
     overdue: overdue.signal,
     fail(error) {
@@ -229,8 +228,8 @@ class Worker<Payload> {
 
   /** Sends a request that may claim tasks, and starts their handlers. */
   async #exchange(operation: string, args: Fields, reserved: number, signal: AbortSignal, pin = new Pin()): Promise<void> {
-    const { claims, maxStall, bigints, stopping } = this.setup;
-    const request = new Request(operation, args, { lane: "ending", bigints, pin });
+    const { claims, maxStall, stopping } = this.setup;
+    const request = new Request(operation, args, { lane: "ending", pin });
     request.idleClaim = request.wait >= CLAIM_WAIT;
     let unused: string | null | undefined; // The lease of tasks that were not started. It is undefined without a response.
     this.#reserved += reserved;
