@@ -145,13 +145,35 @@ def test_a_stopping_worker_does_not_report_that_a_lost_handler_has_returned(ever
         assert not t.api("POST", "queues/{}/claim")["tasks"], worker
 
 
-def test_a_stopping_worker_releases_a_valid_claim_whose_handler_hangs(everyone: Everyone) -> None:
-    @everyone
-    def _(t: Case) -> None:
-        worker, id = Former(t).work()
+def test_a_worker_releases_a_task_only_after_its_handler_has_returned(everyone: Everyone) -> None:
+    def start(t: Case) -> tuple[Command, str, str]:
+        hung, other = (t.api("POST", "queues/{}/tasks", {"payload": {"do": do}})["id"] for do in ("hang", "hold"))
+        worker = t.c.send("work", queue=t.name, concurrency=3, ttl=LONG, grace=0)
+        t.stack.callback(worker.tell, "finish")
+        assert {worker.next("task")["task"] for _ in range(2)} == {hung, other}
+        assert t.task(hung)["lease"] == t.task(other)["lease"]
+        return worker, hung, other
+
+    def released(t: Case, id: str) -> None:
+        eventually(lambda: t.task(id)["state"] == "ready", f"{t.name} releases {id}")
+        assert t.task(id)["failures"] == t.task(id)["losses"] == 0
+
+    def stopped(t: Case) -> None:
+        worker, hung, other = start(t)
         worker.tell("stop")
         worker.result()
-        assert (t.task(id)["state"], t.task(id)["losses"]) == ("ready", 0), worker
+        released(t, other)
+        assert t.task(hung)["state"] == "claimed", worker
+        worker.finish()
+        released(t, hung)
+
+    def closed(t: Case) -> None:
+        worker, hung, _ = start(t)
+        t.c.do("close")
+        worker.end()
+        assert t.task(hung)["state"] == "claimed", worker
+
+    everyone(stopped, closed)
 
 
 def test_a_caller_can_declare_the_holder_dead(everyone: Everyone) -> None:

@@ -21,11 +21,11 @@ def counts(client, name, *states):
     return [client.call("queue.get", {"queue": name})[state] for state in states]
 
 
-def test_close_sends_the_outcomes_and_releases_the_other_tasks(client):
+def test_close_sends_the_outcomes_and_signals_the_other_tasks(client):
     inbox = queue.Queue()
     client.enqueue_many("a", [{"payload": number} for number in range(5)])
     with client.consume("a", inbox.put, on_error=inbox.put, prefetch=3) as consumer:
-        first, second, _ = (inbox.get(timeout=60) for _ in range(3))
+        first, second, third = (inbox.get(timeout=60) for _ in range(3))
         if (child := os.fork()) == 0:
             consumer.close()
             os._exit(0)
@@ -35,8 +35,19 @@ def test_close_sends_the_outcomes_and_releases_the_other_tasks(client):
         consumer.complete(first, "result")
         consumer.fail(first, ValueError("too late"))
         consumer.fail(second, coordd.Permanent())
-    assert counts(client, "a", "done", "dead", "ready") == [1, 1, 3] and inbox.empty()
+    assert counts(client, "a", "done", "dead", "claimed") == [1, 1, 1] and third.lost.is_set() and inbox.empty()
     assert client.result("a", first.id) == "result"
+    consumer.complete(third)
+    until(lambda: counts(client, "a", "ready") == [3], "the task whose work has stopped is released")
+
+
+def test_closing_the_client_does_not_release_a_consumed_task(client):
+    inbox = queue.Queue()
+    client.enqueue("a")
+    with client.consume("a", inbox.put, on_error=print, ttl=600):
+        inbox.get(timeout=60)
+        client.close()
+    assert counts(client, "a", "claimed") == [1]
 
 
 def test_a_removed_queue_is_not_claimed_from_with_a_report(client):

@@ -98,11 +98,11 @@ describe("the TypeScript library", { concurrency: true }, () => {
     assert.deepEqual(await states(), ["dead", "dead", "dead", "done", "done"]);
   });
 
-  it("releases the task of a handler that ignores its signal", async () => {
+  it("does not release the task of a handler that ignores its signal", async () => {
     const [warnings, stop, id] = [[], new AbortController(), await c.enqueue("stuck")];
     await client(warnings).work("stuck", { ttl, grace: 0, signal: stop.signal }, () => new Promise(() => stop.abort()));
     assert.match(warnings.join(), /ignores its stop signal/);
-    await until(async () => (await c.call("queue.get_task", { queue: "stuck", id })).state === "ready");
+    assert.equal((await c.call("queue.get_task", { queue: "stuck", id })).state, "claimed");
   });
 
   it("gives the timeout of enqueue to the task", async () => {

@@ -14,6 +14,14 @@ from tests.support.cluster import Cluster
 from tests.support.node import until
 
 WAIT = 120
+DISCONNECT = """
+import coordd
+from celery.worker.control import control_command
+
+@control_command()
+def disconnect(state):
+    state.consumer.task_consumer.channel.deliveries.post_error(coordd.Error("on purpose"))
+"""
 
 
 @pytest.fixture
@@ -72,6 +80,33 @@ def test_a_task_that_starts_during_a_warm_shutdown_is_acknowledged(site, node):
     os.kill(child, signal.SIGCONT)
     assert worker.process.wait(WAIT) == 0
     assert (site.runs(), queue(node)["done"], queue(node)["length"]) == ([("late", "-")], 2, 0)
+
+
+def test_a_cold_shutdown_returns_the_task_that_it_has_killed(site, node):
+    site.settings["broker_transport_options"] = {"ttl": 600}
+    site.send("record", "killed", "never")
+    worker = site.worker("w", "-c", "1", "--without-mingle")
+    site.started("killed")
+    worker.process.send_signal(signal.SIGQUIT)
+    worker.process.wait(WAIT)
+    assert (queue(node)["ready"], queue(node)["totals"]["lost"]) == (1, 0)
+
+
+@pytest.mark.parametrize("pool", ["prefork", "threads"])
+def test_a_reconnecting_worker_returns_only_the_tasks_that_are_not_running(site, node, pool):
+    def attempts():
+        tasks = node.request("GET", "/v1/queues/celery.celery/tasks?state=claimed")[2]["tasks"]
+        return [task["attempts"] for task in sorted(tasks, key=lambda task: int(task["id"]))]
+
+    site.settings["broker_transport_options"] = {"ttl": 600}
+    (site.directory / "disconnect.py").write_text(DISCONNECT)
+    site.send("record", "running", "never")
+    worker = site.worker("w", "-P", pool, "-c", "1", "--without-mingle", "--include", "disconnect")
+    site.started("running")
+    worker.logs(site.send("record", "prefetched").id)
+    site.app.control.broadcast("disconnect")
+    until(lambda: sum(attempts()[1:]) > 1, "the worker claims the prefetched task again", pause_s=0.1)
+    assert attempts()[0] == 1
 
 
 def newest_claimed(node):

@@ -99,9 +99,16 @@ func (w *worker) conclude(g *Grant, result any, failure error) {
 	if observe, ok := g.ctx.Value(hooks.AttemptObserver{}).(func(string, error)); ok && r != nil && !errors.As(failure, &end) {
 		observe(g.Name, failure)
 	}
-	w.post(func() {
+	// This applies if the worker has given up on the handler. A release after a timeout would keep the attempt from counting.
+	releaseLate := func() {
+		if lost.Reason != reasonTimedOut && lost.Reason != reasonReleased && !c.closed() {
+			c.later(func(ctx context.Context) { _ = g.sendRelease(ctx) })
+		}
+	}
+	posted := w.post(func() {
 		if _, running := w.running[g]; !running {
-			return // The worker has given up on this handler.
+			releaseLate()
+			return
 		}
 		delete(w.running, g)
 		if r != nil {
@@ -110,6 +117,9 @@ func (w *worker) conclude(g *Grant, result any, failure error) {
 			w.release(release)
 		}
 	})
+	if !posted {
+		releaseLate()
+	}
 }
 
 // release returns a task to the queue in a new goroutine. The task occupies its slot until that is done.

@@ -230,7 +230,7 @@ func TestAHandlerThatIgnoresItsContextDoesNotBlockTheStop(t *testing.T) {
 		stop()
 		return <-stuck, nil
 	}))
-	if task, err := coordd.Call(background, c, api.QueueGetTaskArgs{Queue: t.Name(), ID: id}); task.State != "ready" {
+	if task, err := coordd.Call(background, c, api.QueueGetTaskArgs{Queue: t.Name(), ID: id}); task.State != "claimed" {
 		t.Fatal(task, err)
 	}
 }

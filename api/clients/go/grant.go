@@ -87,7 +87,6 @@ type Grant struct {
 	limitReason                           string
 	vitals                                *vitals // What a member reports with its heartbeats, or nil.
 	crashed                               bool    // The release of this membership reports a failure.
-	unfinished                            bool    // The handler of this task is still running when it is released.
 	alone                                 bool    // Its latest renewal failed as an item of a batch.
 	renewing, askedToYield                bool
 	lastError                             string
@@ -234,9 +233,6 @@ func (g *Grant) releaseLocked() (operation string, arguments api.Args) {
 		arguments = api.Args{"lease": g.lease, "token": g.token}
 	case g.crashed:
 		arguments["failed"] = true
-	case g.unfinished: // In a transaction, the release of a task that was taken away is no report that its work has stopped.
-		arguments["op"] = g.kind.release
-		return "txn", api.Args{"then": []api.Args{arguments}}
 	case g.lost != nil && g.lost.Reason == reasonDeadline: // The delay keeps the task from starting again before the deadline ends it.
 		arguments["delay"] = g.timeLimit
 	}

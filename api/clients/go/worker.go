@@ -15,7 +15,7 @@ import (
 const (
 	batchItems, batchBytes = 256, 1_000_000
 	pollWait               = 30 * time.Second
-	signalGrace            = time.Second     // How long handlers have to react to the stop signal before their tasks are released.
+	signalGrace            = time.Second     // How long handlers have to react to the stop signal before the worker ends without them.
 	reportGrace            = 3 * time.Second // How long after the grace period a stopping worker still reports and releases tasks.
 	reasonStopping         = "the worker is stopping"
 	reasonAttemptEnded     = "the attempt has ended"
@@ -36,8 +36,8 @@ type WorkOptions struct {
 // the attempt. Retry, Permanent and Release return errors for the other ways to end an attempt.
 //
 // The context of a handler ends when its claim may be lost, but not with ctx. When ctx ends, Work claims no more tasks, closes
-// the Yield channel of each running task, and waits for the grace period. It then cancels the remaining handlers and releases
-// their tasks. It returns nil after ctx has been cancelled, and ErrRefused if the cluster rejects the worker.
+// the Yield channel of each running task, and waits for the grace period. It then cancels the remaining handlers, and releases
+// the tasks of those that return. It returns nil after ctx has been cancelled, and ErrRefused if the cluster rejects the worker.
 func Work[T any](ctx context.Context, c *Client, queue string, options WorkOptions,
 	handle func(context.Context, *Task[T]) (any, error)) error {
 	return c.work(ctx, []string{queue}, options, func(ctx context.Context, raw *RawTask) (any, error) {
@@ -98,10 +98,13 @@ type worker struct {
 	err       error
 }
 
-func (w *worker) post(event func()) {
+// post returns false if the worker has ended.
+func (w *worker) post(event func()) bool {
 	select {
 	case w.events <- event:
+		return true
 	case <-w.finished:
+		return false
 	}
 }
 
@@ -127,18 +130,8 @@ func (w *worker) run(ctx context.Context) {
 	}
 	w.awaitHandlers(context.Background(), signalGrace)
 	for g := range w.running {
-		g := g
 		delete(w.running, g)
-		switch g.lose(reasonStopping, "").Reason {
-		case reasonStopping, reasonClosed, reasonAttemptEnded:
-		default: // After any other loss, the next task waits for this handler.
-			continue
-		}
-		w.client.mu.Lock()
-		g.unfinished = true
-		w.client.mu.Unlock()
-		w.client.log().Warn("coordd: a handler ignores its context; releasing its task", "task", g.Name)
-		w.release(func(ctx context.Context) { _ = g.sendRelease(ctx) })
+		w.client.log().Warn("coordd: a handler ignores its context; its claim expires unless it returns", "task", g.Name)
 	}
 	w.serve(nil, func() bool { return w.releasing > 0 || w.polling || len(w.reporting) > 0 })
 }

@@ -142,8 +142,8 @@ def test_stop(how):
     if how == "in time":
         assert finished(result).return_value == [1, result.id]
         return
-    if how == "killed":
-        operator.call("lease.revoke", {"id": call("queue.get_task", result)["lease"], "assume_dead": True})
+    assert (task := call("queue.get_task", result))["state"] == "claimed"
+    operator.call("lease.revoke", {"id": task["lease"], "assume_dead": True})
     with worker("--worker", "second"):
         assert finished(result).return_value == [2, result.id] and result.worker_ids == ["first", "second"]
 

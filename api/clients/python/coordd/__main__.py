@@ -13,7 +13,7 @@ from ._child import NoApp, load
 from ._processes import Children
 from ._signals import handling_stop
 from ._threads import Pool, log
-from ._worker import OnHung, Worker
+from ._worker import OnHung, Worker, elsewhere
 from .errors import Error
 
 UNITS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600}
@@ -59,7 +59,8 @@ def _work_in_processes(app: App, target: str, queues: list[str], count: int, sto
 
     engine = app.client._engine
     with closing(Pool()) as pool, closing(Children(target, withhold, stop)) as children:
-        worker = Worker(engine, queues, lambda tenure: pool.run(lambda: children.run(tenure)), count, on_hung="wait", **options)
+        worker = Worker(engine, queues, lambda tenure: elsewhere(pool.run(lambda: children.run(tenure))), count,
+                        on_hung="wait", **options)
         for _ in range(count):
             children.add()
         background.wait(engine.loop, worker.run(lambda: background.until_set(stop)))

@@ -33,7 +33,7 @@ from ._threads import log
 from ._time import Duration, stall_limit
 from ._watch import Batch, Position
 from ._wire import Json
-from ._worker import OnHung, Worker
+from ._worker import OnHung, Worker, elsewhere
 from .errors import Lost, Stopped, Unavailable, Unknown
 
 if TYPE_CHECKING:
@@ -418,7 +418,7 @@ class Client(BlockingCalls):
     @contextmanager
     def _in_threads(self, handler: Callable[[Task], Any]) -> Iterator[Callable[[Tenure], Awaitable[Any]]]:
         with closing(threads.Pool()) as pool:
-            yield lambda tenure: pool.run(lambda: self._handle(handler, tenure))
+            yield lambda tenure: elsewhere(pool.run(lambda: self._handle(handler, tenure)))
 
     def work(self, queue: str | Sequence[str], handler: Callable[[Task], Any], *, concurrency: int = 1,
              stop: threading.Event | None = None, grace: Duration = 20, ttl: Duration | None = None, worker: str | None = None,

@@ -10,7 +10,7 @@ from . import _threads as threads
 from ._engine import Engine
 from ._grants import BaseTask, Tenure
 from ._time import Duration
-from ._worker import StillRunning, Worker
+from ._worker import STOPPING, StillRunning, Worker, elsewhere
 from .errors import Release
 
 CLOSE_GRACE = 5.0
@@ -28,8 +28,9 @@ class Consumer:
 
     def __init__(self, engine: Engine, queues: str | Sequence[str], on_task: Callable[[Tenure], object],
                  on_error: Callable[[Exception], object], prefetch: int, ttl: Duration | None, worker: str | None,
-                 max_stall: Duration | None, strict: bool = False) -> None:
+                 max_stall: Duration | None, strict: bool = False, may_run: Callable[[Tenure], bool] = lambda _: True) -> None:
         self._loop, self._on_task, self._on_error = engine.loop, on_task, on_error
+        self._may_run = may_run  # Whether the work of a task without an outcome may be running.
         self._post, self._engine, self._ended = threads.poster(), engine, threads.event()
         self._outcomes: dict[Tenure, asyncio.Future[tuple[Any, Exception | None]]] = {}
         self._lost_tasks: weakref.WeakSet[Tenure] = weakref.WeakSet()  # Their work may still be running.
@@ -59,7 +60,7 @@ class Consumer:
         self._in_loop(lambda: self._worker.reconfigure(names, prefetch))
 
     def close(self) -> None:
-        """Sends the pending outcomes, and releases the other tasks unless they are lost."""
+        """Sends the pending outcomes. The other tasks are lost, and expire unless `complete` or `fail` reports their stop."""
         self._in_loop(self._stop)
         while not (self._engine.inherited or self._loop.is_closed() or self._ended.wait(1)):
             pass
@@ -80,8 +81,11 @@ class Consumer:
     def _stop(self) -> None:
         self._worker.stopping.set()
         for tenure in filter(Tenure.valid, list(self._outcomes)):
-            tenure.unfinished = True
-            self._settle(tenure, None, Release())
+            if self._may_run(tenure):
+                tenure.lose(STOPPING)
+                self._leave_running(tenure)
+            else:
+                self._settle(tenure, None, Release())
 
     def _settle(self, tenure: Tenure, result: Any, error: Exception | None) -> None:
         if (outcome := self._outcomes.pop(tenure, None)) and not outcome.done():
@@ -91,10 +95,13 @@ class Consumer:
             self._stop_reports.add(report := self._loop.create_task(self._worker.report_stop(tenure)))
             report.add_done_callback(self._stop_reports.discard)
 
+    def _leave_running(self, tenure: Tenure) -> None:
+        self._settle(tenure, None, StillRunning())
+        self._lost_tasks.add(tenure)
+
     def _lost(self, tenure: Tenure) -> None:
         if tenure in self._outcomes:
-            self._settle(tenure, None, StillRunning())
-            self._lost_tasks.add(tenure)
+            self._leave_running(tenure)
             self._report(tenure.error())
 
     def _deliver(self, tenure: Tenure) -> None:
@@ -110,7 +117,7 @@ class Consumer:
         outcome = self._outcomes[tenure] = self._loop.create_future()
         tenure.listen(lambda: None if outcome.done() else self._in_loop(lambda: self._lost(tenure)))
         self._post(lambda: self._deliver(tenure))
-        result, error = await outcome
+        result, error = await elsewhere(outcome)
         if error is not None:
             raise threads.raisable(error)
         return result

@@ -25,7 +25,7 @@ const TICK_LIMIT = 1000; // Timers stop during a suspend. Regular ticks also spa
 const SANDBOX_TICK = 100; // In a sandbox, each tick renews all grants, so that they survive when a test advances the clock.
 const SPARE_AGE = 900; // A grant that has lasted for about one tick is worth a spare connection.
 const CLOSE_LIMIT = 5000;
-export const CLOSED = "the client was closed";
+const CLOSED = "the client was closed";
 
 interface RenewedLease extends Renewal {
   lease: string;

@@ -109,8 +109,6 @@ export class Tenure {
   unrepeatable = false;
   /** The release of this membership reports a failure. */
   crashed = false;
-  /** The handler of this task is still running when it is released. */
-  unfinished = false;
   cover: Cover | undefined;
   #error: Lost | undefined;
 
@@ -287,8 +285,6 @@ export class Tenure {
     const options = { repeatable: true, lane: "ending", pin: this.pin } as const;
     if (this.unrepeatable) return new Request("lease.revoke", { id: lease }, options);
     if (this.crashed) return new Request("group.leave", { ...this.identity(), failed: true }, options);
-    // In a transaction, the release of a task that was taken away is no report that its work has stopped.
-    if (this.unfinished) return new Request("txn", { then: [{ op: "queue.release", ...this.identity() }] }, options);
     // The delay keeps the task from starting again before the deadline ends it.
     if (this.reason === DEADLINE_NEAR) return new Request("queue.release", { ...this.identity(), delay: this.timeLimit }, options);
     const args = kind === "locks" ? { lease, token } : kind === "once" ? { name, token } : this.identity();

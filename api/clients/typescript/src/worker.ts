@@ -10,7 +10,7 @@ import { CLAIM_WAIT } from "./crowd.js";
 import { Permanent, Refused, Release, Retry, Unavailable, Unknown } from "./errors.js";
 import { TaskHandle } from "./grants.js";
 import { parseExactly, stringify } from "./json.js";
-import { CLOSED, responseLimit, type Keeper } from "./keeper.js";
+import { responseLimit, type Keeper } from "./keeper.js";
 import { aroundHandler } from "./middleware.js";
 import { isOtherCluster, Pin } from "./pin.js";
 import { Request, type Fields } from "./request.js";
@@ -24,7 +24,7 @@ const BATCH_ITEMS = 256;
 const BATCH_BYTES = 1_000_000;
 const RESULT_BYTES = 65_536;
 const SHORT_ERROR_BYTES = 1024; // For an error whose report a proxy has rejected.
-const SIGNAL_GRACE = 1000; // How long handlers have to react to the stop signal before their tasks are released.
+const SIGNAL_GRACE = 1000; // How long handlers have to react to the stop signal before the worker ends without them.
 const REPORT_GRACE = 3000; // How long the last reports and releases may take after that.
 const HUNG_AFTER = 5000;
 const STOPPING = "the worker is stopping";
@@ -124,11 +124,7 @@ class Worker<Payload> {
     await settle(this.#running.values(), SIGNAL_GRACE);
     const releases = [...this.#running].map(([tenure, ending]) => {
       if (!this.#handling.delete(tenure)) return ending;
-      // After any other loss, the next task waits for this handler.
-      if (tenure.reason !== STOPPING && tenure.reason !== CLOSED) return undefined;
-      tenure.unfinished = true;
-      this.keeper.warn(`releasing ${tenure.label}, whose handler ignores its stop signal`);
-      return this.keeper.release(tenure, this.setup.overdue);
+      return this.keeper.warn(`the handler of ${tenure.label} ignores its stop signal; its claim expires unless it returns`);
     });
     this.#finished = true;
     this.#wake();
@@ -338,7 +334,11 @@ class Worker<Payload> {
 
   async #finish(tenure: Tenure, outcome: Outcome): Promise<void> {
     this.keeper.drop(tenure);
-    if (!this.#handling.delete(tenure)) return;
+    if (!this.#handling.delete(tenure)) {
+      // The worker has given up on this handler. A release after a timeout would keep the attempt from counting.
+      if (tenure.reason !== TIMED_OUT && !this.keeper.closing.aborted) this.keeper.later(() => this.keeper.release(tenure));
+      return;
+    }
     try {
       // A handler that returns after the stop signal may have skipped part of its work, so its result does not count.
       if (!tenure.valid() && tenure.reason === TIMED_OUT) {

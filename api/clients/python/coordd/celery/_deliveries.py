@@ -1,6 +1,7 @@
 """The tasks of one channel, from their claims to their acknowledgements."""
 
 import threading
+import weakref
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
@@ -37,6 +38,7 @@ class Worker(Protocol):
 
     def on_revoked(self, celery_id: str) -> None: ...
     def on_death(self, task: Json) -> None: ...
+    def may_run_tasks(self) -> bool: ...
 
 
 @dataclass(eq=False)
@@ -63,6 +65,7 @@ class Deliveries:
         self._prefetch = 0
         self._unloaded: deque[Delivery] = deque()
         self._arrived: deque[Delivery] = deque()
+        self._started: weakref.WeakSet[Tenure] = weakref.WeakSet()
         self._consumer: coordd.Consumer | None = None
         self._fetcher, self._revocations = Fetcher(cluster, options.ttl), Revocations(cluster)
         self._loading, self._closed = Backlog("load a message"), threading.Event()
@@ -81,7 +84,8 @@ class Deliveries:
         elif self._queues:
             ttl = self._options.ttl
             self._consumer = coordd.Consumer(self._cluster.background._engine, self._queues, self._on_claim, self.post_error,
-                                             limit, ttl, None, None, strict=self._options.order != "round_robin")
+                                             limit, ttl, None, None, strict=self._options.order != "round_robin",
+                                             may_run=self._may_run)
             interval = min(max(seconds(ttl or DEFAULT_TTL) / 6, UPKEEP_MIN), UPKEEP_MAX)
             arguments = self._cluster, lambda: self._queues, self.worker and self.worker.on_death, interval, self._closed
             threading.Thread(target=upkeep.run, args=arguments, name="coordd-celery", daemon=True).start()
@@ -175,15 +179,20 @@ class Deliveries:
         self._inbox.post(partial(self._on_error, error))
 
     def _on_error(self, error: Exception) -> None:
-        """Reconnecting releases all tasks, so it would repeat the healthy ones if only some are lost."""
+        """Reconnecting gives up all tasks, so it would repeat the healthy ones if only some are lost."""
         lost = {each.task.lost.is_set() for each in list(self.unacknowledged.values())}
         if not self._closed.is_set() and (not isinstance(error, coordd.Lost) or lost == {True}):
             raise Disconnected(str(error)) from error
 
     def may_start(self, tag: str) -> bool:
         """Returns False if another worker may have received the task."""
-        delivery = self.unacknowledged.get(tag)
-        return not delivery or delivery.task._tenure.certain()
+        if not (delivery := self.unacknowledged.get(tag)):
+            return True
+        self._started.add(delivery.task._tenure)  # This precedes the check, because another thread may be closing the channel.
+        return not self._closed.is_set() and delivery.task._tenure.certain()
+
+    def _may_run(self, tenure: Tenure) -> bool:
+        return tenure in self._started and bool(self.worker and self.worker.may_run_tasks())
 
     def acknowledge(self, tag: str) -> None:
         if delivery := self.unacknowledged.pop(tag, None):

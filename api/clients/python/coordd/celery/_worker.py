@@ -36,6 +36,11 @@ class Worker:
     def on_revoked(self, celery_id: str) -> None:
         state.revoked.add(celery_id)
 
+    def may_run_tasks(self) -> bool:
+        """A prefork pool discards its `_pool` when all children have exited. Threads and greenlets can outlive their pool."""
+        pool = self._consumer.pool
+        return type(pool).__module__ != "celery.concurrency.prefork" or getattr(pool, "_pool", True) is not None
+
     def _request_of(self, dead: Json) -> Json:
         message = self._channel.Message(messages.decode(self._channel.cluster, dead["payload"], "dead"), channel=self._channel,
                                         accept=prepare_accept_content(self._app.conf.accept_content))

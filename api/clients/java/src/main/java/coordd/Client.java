@@ -303,7 +303,7 @@ public final class Client implements AutoCloseable {
 
     /**
      * Runs the handler for each task of the queue. When the worker is stopped, it asks its handlers to yield and waits for the
-     * grace period. It then interrupts the remaining handlers and releases their tasks.
+     * grace period. It then interrupts the remaining handlers, and releases the tasks of those that return.
      */
     public <T> Running work(String queue, Class<T> type, WorkOptions options, TaskHandler<T, ?> handler) {
         return startWorker(List.of(queue), options, task -> handler.handle(new Task<>(task.claim(), task.payload().as(type))));

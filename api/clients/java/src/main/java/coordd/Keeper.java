@@ -15,8 +15,7 @@ import java.util.concurrent.CompletionException;
 
 /** Renews the grants of one client and fires their stop signals. One timer serves them all, and never waits for a request. */
 final class Keeper {
-    static final String CLOSED = "the client was closed";
-
+    private static final String CLOSED = "the client was closed";
     private static final int CONCURRENT_RENEWALS = 16;
     /** This limit applies while the nodes respond slowly. */
     private static final int CONCURRENT_SLOW_RENEWALS = 128;

@@ -1,7 +1,6 @@
 package coordd;
 
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 
 /** Sends the release of one grant. An interruption does not abandon it. */
@@ -10,7 +9,7 @@ final class Release {
 
     /** Returns an exception if the response proves that the grant had ended before the release, and otherwise null. */
     static LostException send(Signal stop, Tenure tenure) {
-        if (tenure.unfinished && !Worker.endedByShutdown(tenure)) { // The next grant must wait for the work.
+        if (tenure.unfinished) { // The next grant must wait for the work.
             return null;
         }
         Request request = request(tenure);
@@ -39,10 +38,6 @@ final class Release {
     static Request request(Tenure tenure) {
         if (tenure.unrepeatable) {
             return Request.repeatable("lease.revoke", Map.of("id", tenure.lease), Request.Priority.FINISHING);
-        }
-        if (tenure.unfinished) { // In a transaction, the release of a task that was taken away does not report a stop.
-            List<?> steps = List.of(tenure.identity(Map.of("op", tenure.kind.release)));
-            return Request.repeatable("txn", Map.of("then", steps), Request.Priority.FINISHING);
         }
         boolean isSet = tenure.kind == Kind.LOCK_SET;
         Map<String, ?> more = tenure.crashed ? Map.of("failed", true) : Map.of();

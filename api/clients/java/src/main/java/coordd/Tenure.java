@@ -40,7 +40,7 @@ final class Tenure {
     volatile boolean unrepeatable;
     /** The release of this membership reports a failure. */
     volatile boolean crashed;
-    /** Its work may still be running, because the future was cancelled or the worker has given up on the handler. */
+    /** Its work may still be running, because its future was cancelled. */
     volatile boolean unfinished;
     /** The session whose lease a lock uses, or null. */
     Session session;

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -20,7 +21,7 @@ import java.util.stream.Collectors;
 final class Worker {
     private static final int BATCH_ITEMS = 256;
     private static final long HUNG_LIMIT = 5 * Clock.SECOND;
-    /** How long handlers have to react to their interruption before their tasks are released. */
+    /** How long handlers have to react to their interruption before the worker ends without them. */
     private static final long SIGNAL_GRACE = Clock.SECOND;
     /** How long after the grace period a stopping worker still reports and releases tasks. */
     private static final long REPORT_GRACE = 3 * Clock.SECOND;
@@ -39,6 +40,8 @@ final class Worker {
     private final Set<Object> reporting = new HashSet<>();
     private final BlockingQueue<Runnable> events = new LinkedBlockingQueue<>();
     private final Set<Tenure> running = new HashSet<>();
+    /** Those running tasks whose handlers have not returned. The threads of the handlers also change this set. */
+    private final Set<Tenure> handling = ConcurrentHashMap.newKeySet();
     private final Signal stopping;
     /** It fires when a stopping worker gives up its reports and releases. */
     private final Signal abandoned;
@@ -81,20 +84,17 @@ final class Worker {
         serveWhile(() -> !running.isEmpty() && !keeper.jobs.closed.fired(), options.grace);
         running.forEach(task -> task.lose(STOPPING, ""));
         serveWhile(() -> !running.isEmpty(), SIGNAL_GRACE);
-        for (Tenure task : running) {
-            if (endedByShutdown(task) || task.isLostBecause(Tenure.RELEASED)) {
-                Log.warn("the handler of " + task.name + " ignores its interruption; releasing its task");
-                task.unfinished = endedByShutdown(task);
-                release(() -> Release.send(abandoned, task));
+        for (Tenure task : List.copyOf(running)) {
+            if (giveUp(task)) {
+                Log.warn("the handler of " + task.name + " ignores its interruption; its claim expires unless it returns");
             }
         }
-        running.clear();
-        serveWhile(() -> releasing > 0 || polling || !reporting.isEmpty(), Clock.NEVER);
+        serveWhile(() -> !running.isEmpty() || releasing > 0 || polling || !reporting.isEmpty(), Clock.NEVER);
     }
 
-    /** Returns whether its worker's shutdown has ended a claim. Only then is a task released while its work may be running. */
-    static boolean endedByShutdown(Tenure task) {
-        return task.kind == Kind.TASK && (task.isLostBecause(STOPPING) || task.isLostBecause(Keeper.CLOSED));
+    /** Frees the slot of a task, unless its handler has just returned. */
+    private boolean giveUp(Tenure task) {
+        return handling.remove(task) && running.remove(task);
     }
 
     private void serveWhile(BooleanSupplier condition, long limit) throws InterruptedException {
@@ -239,14 +239,19 @@ final class Worker {
         Grant claim = new Grant(task);
         claim.lost.listen(() -> threads.after(HUNG_LIMIT, () -> events.add(() -> checkHung(task))));
         running.add(task);
+        handling.add(task);
         threads.forCaller().execute(() -> {
             keeper.keep(task);
             Runnable sequel = attempt(claim);
-            events.add(() -> {
-                if (running.remove(task)) { // Otherwise the worker has given up on this handler.
+            if (handling.remove(task)) {
+                events.add(() -> {
+                    running.remove(task);
                     sequel.run();
-                }
-            });
+                });
+            } else if (!task.isLostBecause(Tenure.TIMED_OUT) && !keeper.jobs.closed.fired()) {
+                // The worker has given up on this handler. A release after a timeout would keep the attempt from counting.
+                keeper.jobs.later(() -> Release.send(keeper.jobs.aborted, task));
+            }
         });
     }
 
@@ -298,7 +303,7 @@ final class Worker {
             String problem = "the handler of " + task.name + " ignores its stop signal";
             Log.warn(problem + " (onHung: " + options.onHung + ")");
             if (options.onHung != WorkOptions.OnHung.WAIT) {
-                running.remove(task);
+                giveUp(task);
             }
             if (options.onHung == WorkOptions.OnHung.STOP) {
                 stopIfRejected(new CoorddException("the worker has stopped, because " + problem));
