@@ -15,7 +15,7 @@ import (
 const (
 	batchItems, batchBytes = 256, 1_000_000
 	pollWait               = 30 * time.Second
-	signalGrace            = time.Second     // How long handlers have to react to the stop signal before the worker ends without them.
+	signalGrace            = time.Second     // How long handlers have to react to the stop signal before the worker ends.
 	reportGrace            = 3 * time.Second // How long after the grace period a stopping worker still reports and releases tasks.
 	reasonStopping         = "the worker is stopping"
 	reasonAttemptEnded     = "the attempt has ended"

@@ -521,7 +521,8 @@ class ClientTest {
     @Test
     void onceWaitsForTheFutureThatItsFunctionReturns() throws Exception {
         OnceOptions options = OnceOptions.defaults().ttl(LONG);
-        assertThrows(IOException.class, () -> client.once("future", options, run -> CompletableFuture.failedStage(new IOException())));
+        assertThrows(IOException.class,
+                () -> client.once("future", options, run -> CompletableFuture.failedStage(new IOException())));
         Thread caller = Thread.currentThread();
         assertThrows(InterruptedException.class, () -> client.once("future", options, run -> {
             CompletableFuture.runAsync(caller::interrupt);

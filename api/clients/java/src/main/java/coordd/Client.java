@@ -160,7 +160,7 @@ public final class Client implements AutoCloseable {
     }
 
     /**
-     * Like {@link #once(String, OnceOptions, Callback)}. If the work returns a future, this method waits until that has completed.
+     * Like {@link #once(String, OnceOptions, Callback)}. If the work returns a future, this method waits for its completion.
      * An interruption then asks the work to yield, and a loss cancels the future.
      *
      * @throws Exception what the work has thrown, or an InterruptedException

@@ -21,7 +21,7 @@ import java.util.stream.Collectors;
 final class Worker {
     private static final int BATCH_ITEMS = 256;
     private static final long HUNG_LIMIT = 5 * Clock.SECOND;
-    /** How long handlers have to react to their interruption before the worker ends without them. */
+    /** How long handlers have to react to their interruption before the worker gives up on them. */
     private static final long SIGNAL_GRACE = Clock.SECOND;
     /** How long after the grace period a stopping worker still reports and releases tasks. */
     private static final long REPORT_GRACE = 3 * Clock.SECOND;
