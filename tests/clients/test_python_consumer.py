@@ -2,7 +2,9 @@
 
 import os
 import queue
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -41,13 +43,18 @@ def test_close_sends_the_outcomes_and_signals_the_other_tasks(client):
     until(lambda: counts(client, "a", "ready") == [3], "the task whose work has stopped is released")
 
 
-def test_closing_the_client_does_not_release_a_consumed_task(client):
-    inbox = queue.Queue()
-    client.enqueue("a")
-    with client.consume("a", inbox.put, on_error=print, ttl=600):
-        inbox.get(timeout=60)
+def test_closing_the_client_releases_no_task_whose_work_continues(client):
+    inbox, finish, loop = queue.Queue(), threading.Event(), client._engine.loop
+    client.enqueue("consumed")
+    client.enqueue("handled")
+    with ThreadPoolExecutor() as pool, client.consume("consumed", inbox.put, on_error=print, ttl=600):
+        pool.submit(client.work, "handled", lambda task: inbox.put(task) or finish.wait(), ttl=600)
+        assert inbox.get(timeout=60) and inbox.get(timeout=60)
         client.close()
-    assert counts(client, "a", "claimed") == [1]
+        until(loop.is_closed, "the background thread has ended")
+    claimed = counts(client, "consumed", "claimed") + counts(client, "handled", "claimed")
+    finish.set()
+    assert claimed == [1, 1]
 
 
 def test_a_removed_queue_is_not_claimed_from_with_a_report(client):

@@ -10,7 +10,7 @@ from . import _threads as threads
 from ._engine import Engine
 from ._grants import BaseTask, Tenure
 from ._time import Duration
-from ._worker import STOPPING, StillRunning, Worker, elsewhere
+from ._worker import STOPPING, StillRunning, Worker
 from .errors import Release
 
 CLOSE_GRACE = 5.0
@@ -117,7 +117,7 @@ class Consumer:
         outcome = self._outcomes[tenure] = self._loop.create_future()
         tenure.listen(lambda: None if outcome.done() else self._in_loop(lambda: self._lost(tenure)))
         self._post(lambda: self._deliver(tenure))
-        result, error = await elsewhere(outcome)
+        result, error = await outcome
         if error is not None:
             raise threads.raisable(error)
         return result
