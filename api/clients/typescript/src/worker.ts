@@ -10,7 +10,7 @@ import { CLAIM_WAIT } from "./crowd.js";
 import { Permanent, Refused, Release, Retry, Unavailable, Unknown } from "./errors.js";
 import { TaskHandle } from "./grants.js";
 import { parseExactly, stringify } from "./json.js";
-import { CLOSED, responseLimit, type Keeper } from "./keeper.js";
+import { responseLimit, type Keeper } from "./keeper.js";
 import { aroundHandler } from "./middleware.js";
 import { isOtherCluster, Pin } from "./pin.js";
 import { Request, type Fields } from "./request.js";
@@ -24,7 +24,7 @@ const BATCH_ITEMS = 256;
 const BATCH_BYTES = 1_000_000;
 const RESULT_BYTES = 65_536;
 const SHORT_ERROR_BYTES = 1024; // For an error whose report a proxy has rejected.
-const SIGNAL_GRACE = 1000; // How long handlers have to react to the stop signal before their tasks are released.
+const SIGNAL_GRACE = 1000; // How long handlers have to react to the stop signal before the worker gives up on them.
 const REPORT_GRACE = 3000; // How long the last reports and releases may take after that.
 const HUNG_AFTER = 5000;
 const STOPPING = "the worker is stopping";
@@ -57,7 +57,6 @@ interface Setup<Payload> {
   maxStall: number;
   grace: number;
   onHung: OnHung;
-  bigints: boolean | undefined;
   stopping: AbortSignal;
   /** Aborted when a worker that is stopping must not wait for the cluster any longer. */
   overdue: AbortSignal;
@@ -69,7 +68,7 @@ interface Setup<Payload> {
 export async function work<Payload>(
   keeper: Keeper, queues: string[], options: WorkOptions, handler: Setup<Payload>["handler"],
 ): Promise<void> {
-  const { concurrency = 1, ttl, worker = hostname(), onHung = "wait", bigints, signal } = options;
+  const { concurrency = 1, ttl, worker = hostname(), onHung = "wait", signal } = options;
   if (!Number.isInteger(concurrency) || concurrency < 1) throw new TypeError("concurrency must be an integer of at least 1");
   if (!["wait", "free", "stop"].includes(onHung)) throw new TypeError('onHung must be "wait", "free" or "stop"');
   const grace = milliseconds(options.grace ?? "20s", "grace");
@@ -80,7 +79,7 @@ export async function work<Payload>(
     handler: aroundHandler(keeper.nodes.config.middleware, handler),
     claims: new Claims(queues, { worker, ttl }),
     maxStall: waitOf(options.maxStall, "maxStall"),
-    concurrency, grace, onHung, bigints,
+    concurrency, grace, onHung,
     stopping: stopping.signal,
     overdue: overdue.signal,
     fail(error) {
@@ -125,11 +124,7 @@ class Worker<Payload> {
     await settle(this.#running.values(), SIGNAL_GRACE);
     const releases = [...this.#running].map(([tenure, ending]) => {
       if (!this.#handling.delete(tenure)) return ending;
-      // After any other loss, the next task waits for this handler.
-      if (tenure.reason !== STOPPING && tenure.reason !== CLOSED) return undefined;
-      tenure.unfinished = true;
-      this.keeper.warn(`releasing ${tenure.label}, whose handler ignores its stop signal`);
-      return this.keeper.release(tenure, this.setup.overdue);
+      return this.keeper.warn(`the handler of ${tenure.label} ignores its stop signal; its claim expires unless it returns`);
     });
     this.#finished = true;
     this.#wake();
@@ -229,8 +224,8 @@ class Worker<Payload> {
 
   /** Sends a request that may claim tasks, and starts their handlers. */
   async #exchange(operation: string, args: Fields, reserved: number, signal: AbortSignal, pin = new Pin()): Promise<void> {
-    const { claims, maxStall, bigints, stopping } = this.setup;
-    const request = new Request(operation, args, { lane: "ending", bigints, pin });
+    const { claims, maxStall, stopping } = this.setup;
+    const request = new Request(operation, args, { lane: "ending", pin });
     request.idleClaim = request.wait >= CLAIM_WAIT;
     let unused: string | null | undefined; // The lease of tasks that were not started. It is undefined without a response.
     this.#reserved += reserved;
@@ -339,7 +334,11 @@ class Worker<Payload> {
 
   async #finish(tenure: Tenure, outcome: Outcome): Promise<void> {
     this.keeper.drop(tenure);
-    if (!this.#handling.delete(tenure)) return;
+    if (!this.#handling.delete(tenure)) {
+      // The worker has given up on this handler. A release after a timeout would keep the attempt from counting.
+      if (tenure.reason !== TIMED_OUT && !this.keeper.closing.aborted) this.keeper.later(() => this.keeper.release(tenure));
+      return;
+    }
     try {
       // A handler that returns after the stop signal may have skipped part of its work, so its result does not count.
       if (!tenure.valid() && tenure.reason === TIMED_OUT) {
