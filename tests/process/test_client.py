@@ -238,7 +238,7 @@ def test_work_is_interrupted(node, client, tmp_path):
     """A worker releases its task on SIGTERM, stops a cancelled task, and exits when no task is left."""
     node.request("POST", "/v1/queues/jobs/tasks", {"payload": {"n": 1}})
     sleeper = ["--", "sh", "-c", "echo $$ >>pids; exec sleep 1000"]
-    worker = client("work", "jobs", "--ttl", "1s", "--json", *sleeper)
+    worker = client("work", "jobs", "--ttl", "1s", "--grace", "0s", "--json", *sleeper)
     pids(tmp_path, 1)
     worker.send_signal(signal.SIGTERM)
     assert ended(worker)[0] == -signal.SIGTERM

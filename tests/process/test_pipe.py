@@ -9,6 +9,7 @@ import subprocess
 
 import pytest
 
+from tests.clients.relay import Relay
 from tests.support.client import keeper_of
 from tests.support.node import preloading, readable, until
 from tests.support.wrappers import get
@@ -277,6 +278,39 @@ def test_sigterm_ends_a_worker_after_its_task(node, pipe, grace, line, state):
         worker.until_stop()
     worker.send(line)
     assert worker.end()[0] == -signal.SIGTERM and task(node, id, state)
+
+
+@pytest.mark.parametrize("line, state", [("fail stopped", "ready"), ("done", "done"), ("permanent no", "dead")])
+def test_a_second_signal_asks_the_program_to_stop_and_its_answer_is_believed(node, pipe, line, state):
+    id, worker = enqueue(node, max_attempts=1), pipe("work jobs --ttl 1h --grace 1h")
+    worker.task()
+    worker.process.terminate()
+    assert b"waiting up to" in worker.process.stderr.readline() and worker.ask()
+    worker.process.terminate()
+    worker.until_stop()
+    worker.send(line)
+    assert worker.end()[0] == -signal.SIGTERM and task(node, id, state)
+
+
+@pytest.mark.campaign
+def test_a_program_keeps_its_task_until_it_answers(node, pipe):
+    """A command would be killed 10 seconds after the grace period. Three renewals take longer."""
+    with Relay(node.port) as relay:
+        id, worker = enqueue(node), pipe(f"work jobs --ttl 18s --grace 10ms --endpoints {relay.url}")
+        worker.task()
+        worker.process.terminate()
+        until(lambda: len(relay.matching("/extend")) >= 3, "three renewals", pause_s=0.1)
+        worker.send("done")
+        assert worker.end()[0] == -signal.SIGTERM and task(node, id, "done")
+
+
+def test_once_believes_done_after_a_signal(node, pipe):
+    run = pipe("once job --ttl 1h")
+    assert int(run.read())
+    run.process.terminate()
+    assert run.read() == "0\n"
+    run.send("done")
+    assert run.close() == (0, "") and get(node, "/v1/once/job")["state"] == "done"
 
 
 def test_a_reply_allows_for_a_pause_of_the_wrapper_before_it_read_the_question(node, pipe, tmp_path):

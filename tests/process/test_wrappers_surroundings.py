@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from tests.support.client import ended
+from tests.support.client import alive, ended, pids
 from tests.support.fake_servers import Scripted, from_node, need_namespaces
 from tests.support.node import binary, until
 from tests.support.wrappers import UNTIL_GO, enqueue, get
@@ -34,13 +34,27 @@ def test_a_worker_outlives_its_queue(node, client):
 
 def test_a_worker_stops_during_an_outage(node, client, tmp_path):
     task = enqueue(node)
-    worker = client("work", "jobs", "--ttl", "10m", "--", "sh", "-c", f"trap 'exit 0' TERM; {UNTIL_GO}")
-    until((tmp_path / "pids").exists, "the command runs")
+    worker = client("work", "jobs", "--ttl", "10m", "--", "sh", "-c", UNTIL_GO)
+    pids(tmp_path, 1)
     node.kill9()
+    (tmp_path / "go").touch()
+    until(lambda: not alive(pids(tmp_path, 1)[0]), "the command has finished")
     worker.terminate()
     assert worker.wait(60) == -signal.SIGTERM
     node.start()
     until(lambda: get(node, task).get("state") == "done", "the supervisor has reported the task")
+
+
+def test_a_second_signal_stops_a_busy_worker_during_an_outage(node, client, tmp_path):
+    enqueue(node)
+    worker = client("work", "jobs", "--ttl", "10m", "--grace", "1h", "--", "sh", "-c", UNTIL_GO)
+    pids(tmp_path, 1)
+    node.kill9()
+    worker.terminate()
+    assert "waiting up to" in worker.stderr.readline()
+    worker.terminate()
+    assert worker.wait(60) == -signal.SIGTERM
+    node.start()
 
 
 class KeepsConnections(Scripted):

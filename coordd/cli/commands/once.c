@@ -5,6 +5,7 @@
 static const char help[] =
     "Runs COMMAND unless a client has already completed the job NAME, and exits with the status of\n"
     "COMMAND. If another client is running the job, waits and takes over if that client fails or dies.\n"
+    "A COMMAND that a signal to this process has interrupted counts as failed, even if it exits with 0.\n"
     "If the job is already done, prints which client completed it and exits with 0.\n"
     "COMMAND receives the fencing token in COORD_FENCING_TOKEN and the lease ID in COORD_LEASE.\n\n"
     "With --pipe, the first line of output is the fencing token, and the line done or fail ends the "

@@ -16,7 +16,8 @@
 
 enum {
     RESULT_MAX = 65536,
-    SHORT_TAIL_MAX = 900 /* the output in the log, and in an error whose longer form was rejected */
+    DEFAULT_GRACE_MS = 20000, /* the same as in the libraries */
+    SHORT_TAIL_MAX = 900      /* the output in the log, and in an error whose longer form was rejected */
 };
 
 static const struct usage usage = {
@@ -34,8 +35,10 @@ static const struct usage usage = {
         "COMMAND receives COORD_QUEUE, COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE.\n"
         "COORD_TASK_FILE names a file with the claimed task as JSON, including its headers and the\n"
         "results of its dependencies.\n\n"
-        "COMMAND is stopped if the task is cancelled or the claim is about to expire. SIGTERM stops the\n"
-        "worker, and an unfinished task returns to the queue.\n\n"
+        "COMMAND is stopped if the task is cancelled or the claim is about to expire.\n\n"
+        "At SIGTERM, the worker lets COMMAND finish within --grace or until a second signal. It then sends\n"
+        "SIGTERM, and SIGKILL 10 seconds later. SIGINT and SIGHUP are forwarded immediately. An interrupted\n"
+        "task returns to the queue without using up an attempt, even if COMMAND exits with 0.\n\n"
         "With --pipe, each task is one line of JSON. Answer it with done RESULT, with fail ERROR, or with\n"
         "permanent ERROR to prevent a retry.\n" PIPE_HELP_ASK,
     .options = {
@@ -46,7 +49,7 @@ static const struct usage usage = {
          true},
         {"wait", "DURATION", "Exit if no task arrives for this long (default: wait indefinitely)", true},
         {"tasks", "N", "Exit after N tasks (default: no limit)", true},
-        {"grace", "DURATION", "At SIGTERM, let the running task finish for up to this long (default: 0s)",
+        {"grace", "DURATION", "At SIGTERM, let the running task finish for up to this long (default: 20s)",
          true},
         PIPE_OPTION}};
 
@@ -283,7 +286,7 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
         snprintf(reason, sizeof reason, "task %s", task_id(run->context));
         run_report_loss(run, result, reason);
     }
-    bool interrupted = result->signal && !result->in_grace && status && result->answer != PIPE_PERMANENT;
+    bool interrupted = result->interrupted && result->answer != PIPE_PERMANENT;
     bool unused = result->error || result->answer == PIPE_UNREAD || result->malformed;
     if (unused || result->lost || result->orphaned || interrupted)
         return report_task(run, client, "release", (struct slice){0}, reason) == REPORT_OK;
@@ -485,7 +488,7 @@ int work_command(int argc, char **argv)
     uint64_t wait_ms, grace_ms;
     unsigned long left;
     if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
-        !cli_duration(&args, "grace", 0, &grace_ms) || !cli_count(&args, "tasks", &left) ||
+        !cli_duration(&args, "grace", DEFAULT_GRACE_MS, &grace_ms) || !cli_count(&args, "tasks", &left) ||
         !check_order(&args) || !run_is_possible(&args))
         return code;
     warn_about_commas(&args);

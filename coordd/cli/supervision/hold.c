@@ -8,6 +8,7 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/wait.h>
 
 struct held {
     const struct hold *hold;
@@ -71,14 +72,19 @@ static enum renewal_result renew(struct run *run, struct client *client, uint64_
     return renewal;
 }
 
+/* A command that exits with 0 after a signal may have stopped in the middle of its work. */
+static bool has_failed(const struct run_result *result)
+{
+    return result->status || result->error || result->lost || result->malformed || result->interrupted;
+}
+
 static bool finish(struct run *run, struct client *client, const struct run_result *result)
 {
     struct held *held = run->context;
     const char *description = held->hold->noun, *name = run->args->operands[0];
     struct buffer target = {0};
     struct response response = {0};
-    bool failed =
-        held->hold->fail_action && (result->status || result->error || result->lost || result->malformed);
+    bool failed = held->hold->fail_action && has_failed(result);
     bool completes = held->hold->fail_action && !failed;
     if (failed && !result->error && result->answer != PIPE_UNREAD && cli_option(held->args, "at-most-once")) {
         /* The run started but did not complete, so no client may start it again. */
@@ -157,7 +163,11 @@ static int run_held(struct waiting *waiting, struct held *held, const struct res
     waiting_close(waiting);
     struct run_result result = run_command(&run);
     int code = run_exit_code(&run, &result, waiting->description);
-    return code == EXIT_DONE && held->hold->fail_action && result.release_failed ? EXIT_UNRECORDED : code;
+    if (code != EXIT_DONE || !held->hold->fail_action) return code;
+    if (!result.interrupted) return result.release_failed ? EXIT_UNRECORDED : EXIT_DONE;
+    cli_message(run.args, "the command was interrupted, so %s is not recorded as done", waiting->description);
+    result.status = W_EXITCODE(0, result.signal); /* as if the signal had killed the command */
+    return run_exit_code(&run, &result, waiting->description);
 }
 
 /* Explains why `once` does not run the command, and returns the exit code. */

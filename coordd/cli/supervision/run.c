@@ -33,9 +33,12 @@ static bool went_to_whole_job(const siginfo_t *info)
 }
 
 /* Forwards a signal to the supervisor, unless the command already has it. */
-static void forward_signal(const siginfo_t *info, pid_t supervisor, struct run_result *result)
+static void forward_signal(const siginfo_t *info, pid_t supervisor, struct shared *shared)
 {
-    if (signals_is_termination(info->si_signo)) result->signal = info->si_signo;
+    if (signals_is_termination(info->si_signo)) {
+        shared->result.signal = info->si_signo;
+        atomic_fetch_add(&shared->terminations, 1);
+    }
     if (went_to_whole_job(info)) return;
     usleep(FORWARD_DELAY_MS * 1000);
     kill(supervisor, info->si_signo);
@@ -78,7 +81,7 @@ static _Noreturn void exit_after_release(pid_t supervisor, int number)
 static uint64_t work_until_ms(struct shared *shared)
 {
     uint64_t stop_ms = atomic_load(&shared->stop_ms);
-    if (atomic_load(&shared->stopping) || atomic_load(&shared->interrupted)) return 0;
+    if (atomic_load(&shared->stopping) || atomic_load(&shared->signal_due)) return 0;
     return stop_ms;
 }
 
@@ -126,8 +129,8 @@ static void wait_for(const struct run *run, pid_t supervisor, struct shared *sha
         if (number < 0 && shared->ended && boot_ms() >= exit_ms)
             exit_after_release(supervisor, shared->result.signal);
         if (run->exits_after_signal && signals_is_termination(number))
-            exit_ms = lesser(exit_ms, boot_ms() + (number == SIGTERM ? run->grace_ms : 0));
-        if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, &shared->result);
+            exit_ms = boot_ms() + (number == SIGTERM && exit_ms == UINT64_MAX ? run->grace_ms : 0);
+        if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, shared);
     } while (!reap(supervisor));
     if (pending >= 0) close(pending);
 }

@@ -34,7 +34,7 @@ struct run_result {
     int error;               /* errno if the command could not be started */
     bool lost;               /* the command was stopped because its grant was lost or about to end */
     int signal;              /* the termination signal received during the run, or 0 */
-    bool in_grace;           /* that signal was held back, so the command has not been interrupted */
+    bool interrupted;        /* the command was asked to stop, so its status does not show that it finished */
     bool rejected;           /* the grant has ended or must be given up, as `failure` explains */
     char failure[512];       /* why the last renewal failed; empty if it succeeded */
     bool killed;             /* the command was sent SIGKILL */
@@ -58,7 +58,7 @@ struct run {
     struct buffer *output; /* captures up to output_max + 1 bytes of standard output; NULL: inherit */
     size_t output_max;
     struct buffer *output_tail; /* receives the last RUN_TAIL_MAX bytes of the captured output */
-    uint64_t grace_ms;          /* how long SIGTERM is held back, so that the command can finish */
+    uint64_t grace_ms;          /* how long SIGTERM is held back, unless a second signal follows */
     bool exits_after_signal;    /* after a termination signal and grace_ms, do not wait long for `finish` */
     uint64_t drain_ms; /* how long SIGTERM is delayed; unlike grace_ms, it does not lead to SIGKILL */
     /* The time from SIGTERM to SIGKILL in a voluntary stop, during which renewals continue. With 0, it has a

@@ -1,10 +1,12 @@
 #include "coordd/cli/supervision/supervisor.h"
 
+#include "base/units.h"
 #include "coordd/cli/signals.h"
 #include "coordd/cli/supervision/tree.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -108,7 +110,7 @@ bool shared_finish(struct shared *shared, struct run *run, struct client *client
 {
     bool abandoned = run->args->pipe && !shared->result.error && shared->result.answer == PIPE_WORKING;
     /* Unlike the exit of a stopped command, `done` shows that the work is complete. The cluster checks the token. */
-    if (shared->result.answer == PIPE_DONE) shared->result.lost = false;
+    if (shared->result.answer == PIPE_DONE) shared->result.lost = shared->result.interrupted = false;
     return !abandoned && run->finish(run, client, &shared->result);
 }
 
@@ -132,6 +134,7 @@ struct supervisor {
     uint64_t direct_signal_ms[_NSIG];
     uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
     bool voluntary;               /* the command is being stopped while its grant is still renewed */
+    bool signalled;               /* a termination signal has reached this process */
     bool exited, childless;       /* the command has exited; no descendant remains */
 };
 
@@ -202,10 +205,17 @@ static void begin_grace(struct supervisor *supervisor)
     kill_by(supervisor->shared, end_ms);
 }
 
-/* SIGHUP does not count as a shutdown, because many servers reload their configuration on it. */
-static void note_termination(struct supervisor *supervisor, int number)
+/* A signal that the main process has not forwarded has probably reached the command or the program too. */
+static void note_termination(struct supervisor *supervisor, int number, bool forwarded)
 {
+    supervisor->signalled = true;
     supervisor->shared->result.signal = number;
+    if (!forwarded) supervisor->shared->result.interrupted = true;
+}
+
+/* SIGHUP does not count as a shutdown, because many servers reload their configuration on it. */
+static void begin_shutdown(struct supervisor *supervisor, int number)
+{
     if (number == SIGHUP || number == SIGALRM || supervisor->run->shutting_down) return;
     supervisor->run->shutting_down = supervisor->woken = true;
     if (supervisor->run->outlives_lease) supervisor->renew_ms = 0;
@@ -215,19 +225,29 @@ static void note_termination(struct supervisor *supervisor, int number)
 /* A run without a command ends as if a command had handled the signal and exited with status 0. */
 static void signal_command(struct supervisor *supervisor, int number)
 {
+    if (!supervisor->exited && signals_is_termination(number)) supervisor->shared->result.interrupted = true;
     if (supervisor->run->args->pipe)
-        supervisor->shared->interrupted |= signals_is_termination(number);
+        supervisor->shared->signal_due |= signals_is_termination(number);
     else if (!supervisor->command)
         supervisor->exited |= signals_is_termination(number);
     else if (!supervisor->exited)
         kill(supervisor->command, number);
 }
 
+static void hold_back_sigterm(struct supervisor *supervisor)
+{
+    const struct run *run = supervisor->run;
+    if (supervisor->grace_end_ms) return;
+    supervisor->grace_end_ms = boot_ms() + run->grace_ms;
+    if (!supervisor->exited && !supervisor->shared->result.interrupted)
+        cli_message(run->args, "waiting up to %s for the task to finish; a second signal interrupts it",
+                    units_duration(run->grace_ms).text);
+}
+
 /* Delivers to the command a signal that the main process forwards. If the supervisor has just received
  * the same signal directly, it went to the whole process group, so the command already has it. */
 static void handle_signal(struct supervisor *supervisor, int number, bool forwarded)
 {
-    struct run_result *result = &supervisor->shared->result;
     if (!forwarded) supervisor->direct_signal_ms[number] = boot_ms();
     bool duplicate =
         supervisor->command && boot_ms() < supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS;
@@ -235,16 +255,15 @@ static void handle_signal(struct supervisor *supervisor, int number, bool forwar
     if (number == SIGTERM && deliver && supervisor->run->drain_ms && !supervisor->run->shutting_down)
         supervisor->drain_end_ms = boot_ms() + supervisor->run->drain_ms;
     if (number == SIGTERM && supervisor->drain_end_ms) deliver = false;
-    if (signals_is_termination(number)) note_termination(supervisor, number);
-    if (number == SIGTERM && supervisor->run->grace_ms && !supervisor->grace_end_ms) {
-        supervisor->grace_end_ms = boot_ms() + supervisor->run->grace_ms;
-        result->in_grace = deliver;
+    if (signals_is_termination(number)) {
+        note_termination(supervisor, number, forwarded);
+        begin_shutdown(supervisor, number);
     }
-    if (number == SIGTERM && supervisor->grace_end_ms && forwarded) return;
-    if (signals_is_termination(number)) result->in_grace = false;
-    /* A program that has survived the signal to its process group keeps its grace period. */
-    if (number == SIGTERM && supervisor->grace_end_ms && supervisor->run->args->pipe) return;
-    if (deliver) signal_command(supervisor, number);
+    /* A program that has survived the signal to its process group also keeps its grace period. */
+    if (number == SIGTERM && supervisor->run->grace_ms)
+        hold_back_sigterm(supervisor);
+    else if (deliver)
+        signal_command(supervisor, number);
 }
 
 /* Returns true if SIGCHLD was among the signals. */
@@ -296,6 +315,7 @@ static void stop_voluntarily(struct supervisor *supervisor)
 static void stop_descendants(struct supervisor *supervisor)
 {
     if (atomic_exchange(&supervisor->shared->stopping, true)) return;
+    if (!supervisor->exited) supervisor->shared->result.interrupted = true;
     if (supervisor->shared->result.rejected || getppid() != supervisor->parent)
         stop_soon(supervisor);
     else
@@ -330,6 +350,20 @@ static uint64_t end_drain(struct supervisor *supervisor)
     if (boot_ms() < supervisor->drain_end_ms) return supervisor->drain_end_ms;
     if (supervisor->drain_end_ms) signal_command(supervisor, SIGTERM);
     supervisor->drain_end_ms = 0;
+    return UINT64_MAX;
+}
+
+/* Interrupts the work when the grace period ends. A program cannot be killed, so it keeps its grant until it
+ * answers. Returns the time of the next call. */
+static uint64_t end_grace(struct supervisor *supervisor)
+{
+    if (!supervisor->grace_end_ms || supervisor->exited) return UINT64_MAX;
+    if (boot_ms() < supervisor->grace_end_ms && atomic_load(&supervisor->shared->terminations) < 2)
+        return supervisor->grace_end_ms;
+    if (supervisor->run->args->pipe)
+        signal_command(supervisor, SIGTERM);
+    else
+        stop_descendants(supervisor);
     return UINT64_MAX;
 }
 
@@ -388,17 +422,14 @@ static int poll_hook(void *context)
     notice_new_cluster(supervisor);
     supervisor->woken |= was_checking && !check->process;
     struct run_result *result = &supervisor->shared->result;
-    uint64_t now = boot_ms(), grace_end_ms = supervisor->grace_end_ms ? supervisor->grace_end_ms : UINT64_MAX;
+    uint64_t now = boot_ms();
     bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->signal);
-    bool grace_expired = !supervisor->exited && now >= grace_end_ms;
-    if (grace_expired) result->in_grace = false;
     bool has_work = !supervisor->childless || supervisor->run->args->pipe;
-    if (has_work && (ended_by_signal || grace_expired || getppid() != supervisor->parent))
-        stop_descendants(supervisor);
+    if (has_work && (ended_by_signal || getppid() != supervisor->parent)) stop_descendants(supervisor);
+    wake_ms = lesser(wake_ms, end_grace(supervisor));
     wake_ms = lesser(wake_ms, end_leftovers(supervisor));
     if (is_finished(supervisor) || (supervisor->pausing && supervisor->woken)) return -1;
     int next_ms = shared_enforce_deadlines(supervisor->shared, getpid());
-    if (now < grace_end_ms) wake_ms = lesser(wake_ms, grace_end_ms);
     return (int)lesser((uint64_t)next_ms, larger(wake_ms, now) - now);
 }
 
@@ -504,6 +535,21 @@ static uint64_t next_renewal_ms(const struct supervisor *supervisor)
     return atomic_load(&supervisor->shared->stopping) && !renews ? UINT64_MAX : supervisor->renew_ms;
 }
 
+/* The command may have exited because of a signal that has so far reached only it and the main process. If the
+ * sender signals each process in turn, its signal arrives here before the forwarded one. */
+static void await_late_signal(struct supervisor *supervisor)
+{
+    struct signalfd_siginfo info;
+    bool under_way;
+    do {
+        while (read(supervisor->fds[0], &info, sizeof info) == sizeof info)
+            if (signals_is_termination((int)info.ssi_signo))
+                note_termination(supervisor, (int)info.ssi_signo, (pid_t)info.ssi_pid == supervisor->parent);
+        under_way = atomic_load(&supervisor->shared->terminations) && !supervisor->signalled;
+    } while (under_way &&
+             poll(&(struct pollfd){.fd = supervisor->fds[0], .events = POLLIN}, 1, DUPLICATE_SIGNAL_MS) > 0);
+}
+
 void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
 {
     struct supervisor supervisor = {.run = run, .shared = shared, .parent = parent, .fds = {-1, -1}};
@@ -535,8 +581,9 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
             renew(&supervisor);
     atomic_store(&shared->stop_ms, UINT64_MAX);
     atomic_store(&shared->kill_ms, UINT64_MAX);
-    shared->ended = true;
     read_output(&supervisor);
+    await_late_signal(&supervisor);
+    shared->ended = true;
     supervisor.cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
     client_set_poll_hook(supervisor.client, NULL, cleanup_poll_hook, &supervisor);
     shared->result.release_failed = !shared_finish(shared, run, supervisor.client);

@@ -13,7 +13,8 @@ struct shared {
     atomic_bool stopping;              /* SIGTERM has been sent */
     _Atomic uint64_t stop_end_ms;      /* when a voluntary stop must have ended; 0: there is none */
     _Atomic uint64_t sent_ms;          /* client_lease.sent_ms of the last renewal */
-    atomic_bool interrupted;           /* With --pipe, a signal is due for the program. */
+    atomic_uint terminations;          /* how many termination signals the main process has received */
+    atomic_bool signal_due;            /* With --pipe, a signal is due for the program. */
     atomic_bool malformed;             /* With --pipe, the main process reports the rest of these fields. */
     _Atomic enum pipe_answer answer;
     size_t text_size;
