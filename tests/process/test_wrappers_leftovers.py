@@ -16,6 +16,7 @@ from tests.support.wrappers import UNTIL_GO, enqueue, get
 
 Start = Callable[..., subprocess.Popen[str]]
 STOPPING = "stopping the processes that the command has left running"
+LATE_FILTER = 'exec > >(text=$(cat); sleep 0.05; echo "$text"); echo sent'  # It writes after the script has exited.
 
 
 def daemon(script: str, status: int = 0) -> list[str]:
@@ -56,6 +57,38 @@ def test_the_other_wrappers_leave_a_daemon_running(node: Node, client: Start, tm
     enqueue(node)
     assert ended(client(*wrapper.split(), "--ttl=5m", *daemon(UNTIL_GO))) == (0, "", "")
     os.kill(pids(tmp_path, 1)[0], signal.SIGKILL)
+
+
+@pytest.mark.parametrize("status, stopping, field, expected", [
+    (0, False, "result", "sent"), (0, True, "result", "sent"), (3, False, "error", "exit status 3; output: sent")])
+def test_a_worker_waits_for_the_output_of_a_filter(node: Node, client: Start, tmp_path: Path, status: int, stopping: bool,
+                                                   field: str, expected: str) -> None:
+    task = enqueue(node)
+    worker = client("work", "jobs", "--tasks=1", "--ttl=5m", "--", "bash", "-c", f"{LATE_FILTER}; {UNTIL_GO}; exit {status}")
+    pids(tmp_path, 1)
+    if stopping:
+        worker.terminate()
+        assert worker.stderr and "waiting up to" in worker.stderr.readline()
+    (tmp_path / "go").touch()
+    assert "warning" not in ended(worker)[2] and get(node, task)[field] == expected
+
+
+def test_a_failed_check_waits_for_the_output_of_a_filter(node: Node, client: Start) -> None:
+    client("member", "web", "a", "--ttl=3s", "--check-timeout=1m", "--check-output", "--check", f"bash -c '{LATE_FILTER}; exit 2'")
+    reason = until(lambda: "exit" in (found := get(node, "/v1/groups/web/members/a").get("health_reason") or "") and found,
+                   "the check has failed")
+    assert reason == "exit status 2: sent"
+
+
+@pytest.mark.parametrize("background", [UNTIL_GO, "yes"], ids=["silent", "endless"])
+def test_a_daemon_that_inherits_the_output_does_not_block_a_worker(node: Node, client: Start, tmp_path: Path,
+                                                                   background: str) -> None:
+    task = enqueue(node)
+    try:
+        code, _, said = ended(client("work", "jobs", "--tasks=1", "--ttl=1h", "--", "sh", "-c", f"echo sent; ({background}) 2>&- &"))
+        assert code == 0 and "may be incomplete" in said and get(node, task)["result"].startswith("sent")
+    finally:
+        (tmp_path / "go").touch()
 
 
 @pytest.mark.timing

@@ -6,6 +6,7 @@
 #include "coordd/cli/address.h"
 #include "coordd/cli/http/probe.h"
 #include "coordd/cli/signals.h"
+#include "coordd/cli/supervision/output.h"
 #include "coordd/cli/supervision/tree.h"
 #include "coordd/cli/text.h"
 
@@ -93,18 +94,15 @@ bool health_check_configure(struct health_check *check, const struct cli_args *a
 
 /* --- in the process of a run --- */
 
-/* Returns false at the end of the output. */
-static bool read_output(int from, struct check_report *report)
+static void keep_output(void *context, struct slice chunk)
 {
-    char chunk[4096];
+    struct check_report *report = context;
     size_t used = strlen(report->output);
-    ssize_t got = read(from, chunk, sizeof chunk);
-    if (got > 0) snprintf(report->output + used, sizeof report->output - used, "%.*s", (int)got, chunk);
-    return got != 0;
+    snprintf(report->output + used, sizeof report->output - used, "%.*s", SLICE_ARGS(chunk));
 }
 
-/* Returns the wait status. It does not wait for the end of the output, which a background process may keep open. */
-static int await_shell(pid_t shell, int output, struct check_report *report)
+/* Returns the wait status. Only a failure shows the output, and the wait for its end must not become a timeout. */
+static int await_shell(const struct health_check *check, pid_t shell, int output)
 {
     struct signalfd_siginfo info;
     struct pollfd fds[2] = {{.fd = output, .events = POLLIN},
@@ -113,10 +111,11 @@ static int await_shell(pid_t shell, int output, struct check_report *report)
     fcntl(output, F_SETFL, O_NONBLOCK);
     while (waitpid(shell, &status, WNOHANG) == 0) {
         poll(fds, 2, -1);
-        if (!read_output(output, report)) fds[0].fd = -1;
+        output_read(&fds[0].fd, 0, keep_output, check->report);
         while (read(fds[1].fd, &info, sizeof info) > 0) continue;
     }
-    read_output(output, report);
+    uint64_t until_ms = lesser(boot_ms() + OUTPUT_END_MS, check->started_ms + check->limit_ms / 4 * 3);
+    if (status) output_read(&fds[0].fd, until_ms, keep_output, check->report);
     return status;
 }
 
@@ -128,8 +127,9 @@ static _Noreturn void exec_shell(struct cli_args *args, const char *command)
     _exit(EXIT_NOT_FOUND);
 }
 
-static bool run_shell(struct cli_args *args, const char *command, struct check_report *report)
+static bool run_shell(const struct health_check *check, struct cli_args *args, const char *command)
 {
+    struct check_report *report = check->report;
     if (!cli_option(args, "check-output")) exec_shell(args, command);
     int ends[2];
     pid_t shell = pipe2(ends, O_CLOEXEC) ? -1 : fork();
@@ -140,7 +140,7 @@ static bool run_shell(struct cli_args *args, const char *command, struct check_r
         exec_shell(args, command);
     }
     close(ends[1]);
-    int status = await_shell(shell, ends[0], report);
+    int status = await_shell(check, shell, ends[0]);
     if (status) signals_describe_status(status, report->cause, sizeof report->cause);
     return !status;
 }
@@ -164,7 +164,7 @@ static _Noreturn void run_checks(const struct health_check *check, struct cli_ar
     for (int file = STDERR_FILENO + 1; file < FD_SETSIZE; file++) close(file); /* connections to the nodes */
     bool passed = (!tcp || probe_tcp(tcp, report->cause, sizeof report->cause)) &&
                   (!http.url || probe_http(&http, report->cause, sizeof report->cause)) &&
-                  (!command || run_shell(args, command, report));
+                  (!command || run_shell(check, args, command));
     _exit(passed ? EXIT_DONE : EXIT_FAILED);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/units.h"
 #include "coordd/cli/signals.h"
+#include "coordd/cli/supervision/output.h"
 #include "coordd/cli/supervision/tree.h"
 
 #include <errno.h>
@@ -16,7 +17,6 @@
 #include <unistd.h>
 
 enum {
-    READS_MAX = 256,        /* reads of the command's output in a row, so that it cannot delay a renewal */
     KILL_POLL_MS = 20,      /* SIGKILL is repeated at this interval, to catch newly started processes */
     GRACE_MS = 10000,       /* time from SIGTERM to SIGKILL, if the lease lasts that long */
     LEFTOVERS_MS = 500,     /* time for processes that end by themselves after the command, such as tee */
@@ -85,12 +85,14 @@ int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
     return next - now < 1000 ? (int)(next - now) : 1000;
 }
 
-static void capture(struct run *run, const char *data, size_t size)
+/* Output above the limit is read and discarded, so that the command never blocks on a full pipe. */
+static void capture(void *context, struct slice chunk)
 {
+    struct run *run = context;
     struct buffer *tail = run->output_tail;
     size_t capacity = run->output_max + 1 - run->output->size;
-    buffer_add(run->output, data, size < capacity ? size : capacity);
-    buffer_add(tail, data, size);
+    buffer_add(run->output, chunk.data, lesser(chunk.size, capacity));
+    buffer_add_slice(tail, chunk);
     if (tail->size <= RUN_TAIL_MAX) return;
     memmove(tail->data, tail->data + tail->size - RUN_TAIL_MAX, RUN_TAIL_MAX);
     tail->size = RUN_TAIL_MAX;
@@ -102,7 +104,7 @@ bool shared_take_answer(struct shared *shared, struct run *run)
     bool succeeded = answer == PIPE_DONE || run->pipe_use == PIPE_FOR_HOLDER;
     shared->result.malformed = atomic_load(&shared->malformed);
     shared->result.status = W_EXITCODE(succeeded ? 0 : 1, 0);
-    if (answer != PIPE_WORKING && run->output) capture(run, shared->text, shared->text_size);
+    if (answer != PIPE_WORKING && run->output) capture(run, slice_of(shared->text, shared->text_size));
     return answer != PIPE_WORKING;
 }
 
@@ -173,21 +175,6 @@ static void start_command(struct supervisor *supervisor)
     if (ends[1] >= 0) close(ends[1]);
     if (ends[0] >= 0) fcntl(ends[0], F_SETFL, O_NONBLOCK);
     supervisor->fds[1] = ends[0];
-}
-
-/* Captures the command's output. Output above the limit is read and discarded, so that the command never
- * blocks on a full pipe. */
-static void read_output(struct supervisor *supervisor)
-{
-    char chunk[4096];
-    for (int reads = 0; supervisor->fds[1] >= 0 && reads < READS_MAX; reads++) {
-        ssize_t got = read(supervisor->fds[1], chunk, sizeof chunk);
-        if (got < 0 && errno != EINTR) return;
-        if (got > 0) capture(supervisor->run, chunk, (size_t)got);
-        if (got) continue;
-        close(supervisor->fds[1]);
-        supervisor->fds[1] = -1;
-    }
 }
 
 static void kill_by(struct shared *shared, uint64_t kill_ms)
@@ -406,7 +393,7 @@ static int poll_hook(void *context)
     struct supervisor *supervisor = context;
     struct health_check *check = &supervisor->run->check;
     bool was_checking = check->process;
-    read_output(supervisor);
+    output_read(&supervisor->fds[1], 0, capture, supervisor->run);
     /* Reap first: if a signal to the process group ended the command, that signal is pending here by now.
      * Reap again after each SIGCHLD, because the command may have exited in between. */
     do reap(supervisor);
@@ -423,7 +410,7 @@ static int poll_hook(void *context)
     supervisor->woken |= was_checking && !check->process;
     struct run_result *result = &supervisor->shared->result;
     uint64_t now = boot_ms();
-    bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->signal);
+    bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->interrupted);
     bool has_work = !supervisor->childless || supervisor->run->args->pipe;
     if (has_work && (ended_by_signal || getppid() != supervisor->parent)) stop_descendants(supervisor);
     wake_ms = lesser(wake_ms, end_grace(supervisor));
@@ -535,6 +522,17 @@ static uint64_t next_renewal_ms(const struct supervisor *supervisor)
     return atomic_load(&supervisor->shared->stopping) && !renews ? UINT64_MAX : supervisor->renew_ms;
 }
 
+/* The grant is no longer renewed, so the wait ends by `stop_ms`, which leaves time to report the result. */
+static void await_end_of_output(struct supervisor *supervisor, uint64_t stop_ms)
+{
+    output_read(&supervisor->fds[1], lesser(boot_ms() + OUTPUT_END_MS, stop_ms), capture, supervisor->run);
+    if (supervisor->fds[1] >= 0)
+        cli_message(
+            supervisor->run->args,
+            "warning: a background process keeps the command's standard output open, so the result may be "
+            "incomplete; wait for that process, or redirect its output");
+}
+
 /* The command may have exited because of a signal that has so far reached only it and the main process. If the
  * sender signals each process in turn, its signal arrives here before the forwarded one. */
 static void await_late_signal(struct supervisor *supervisor)
@@ -579,9 +577,9 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
             pause_until(&supervisor, next_renewal_ms(&supervisor));
         else
             renew(&supervisor);
-    atomic_store(&shared->stop_ms, UINT64_MAX);
+    uint64_t stop_ms = atomic_exchange(&shared->stop_ms, UINT64_MAX);
     atomic_store(&shared->kill_ms, UINT64_MAX);
-    read_output(&supervisor);
+    await_end_of_output(&supervisor, stop_ms);
     await_late_signal(&supervisor);
     shared->ended = true;
     supervisor.cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
