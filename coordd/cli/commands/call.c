@@ -3,6 +3,7 @@
 #include "base/json_read.h"
 #include "base/json.h"
 #include "coord/codec/time_text.h"
+#include "coordd/cli/commands/bulk.h"
 #include "coordd/cli/commands/describe.h"
 #include "coordd/cli/http/events.h"
 #include "coordd/cli/commands/hold_deadline.h"
@@ -25,7 +26,9 @@ static const struct usage generic_usage = {
             "ARGUMENT:=JSON\tA JSON value, e.g. 'rules:=[{\"path\":\"/kv/*\",\"may\":[\"read\"]}]'\n"
             "@FILE\tThe whole request body: the arguments as JSON, or the value of a key. @- reads standard "
             "input\n\n"
-            "Write -- before a NAME that looks like an option or an argument.",
+            "Write -- before a NAME that looks like an option or an argument.\n\n"
+            "A write that responds with more, such as queue.purge or queue.redrive, is repeated until it is "
+            "done or has reached its limit argument. The output shows the totals.",
     .options = {
         {"field", "PATH", "Print only this field of the response, e.g. token or holders.0.owner", true},
         CLI_FENCE_OPTION}};
@@ -346,8 +349,9 @@ static int send_call(struct client *client, struct call *call)
     raw = raw && !call->args->json && !cli_option(call->args, "field");
     if (raw) request.accept = "application/octet-stream";
     bool streams = operation->kind == OPERATION_STREAM;
-    bool done =
-        streams ? stream(client, call, &request, &response) : client_send(client, &request, &response);
+    bool done = streams                        ? stream(client, call, &request, &response)
+                : bulk_is_operation(operation) ? bulk_send(call->args, client, operation, &request, &response)
+                                               : client_send(client, &request, &response);
     const char *warning =
         *response_string(&response, "warning") ? response_string(&response, "warning") : response.warning;
     if (*warning) cli_message(call->args, "warning: %s", warning);
@@ -397,6 +401,8 @@ static int call_operation(const struct operation *operation, int argc, char **ar
     describe_names(operation, &operands);
     buffer_printf(&operands, "%s[ARGUMENT=VALUE]...", operands.size ? " " : "");
     describe_operation(operation, &text);
+    if (bulk_is_operation(operation))
+        buffer_add_text(&text, "\n\nThis command repeats the request by itself, and prints the totals.");
     usage.name = target_text(&name);
     usage.operands = target_text(&operands);
     usage.text = target_text(&text);
