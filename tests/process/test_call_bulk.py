@@ -60,7 +60,7 @@ def test_a_purge_ends_while_producers_add_tasks(node: Node, client: Start) -> No
 def test_a_limit_bounds_the_total_and_a_cursor_resumes(node: Node, client: Start, limit: str) -> None:
     """The tasks of the other group make the first request end before its limit."""
     fill(node, 100, group="a")
-    fill(node, 5000, group="other")
+    fill(node, 10000, group="other")
     fill(node, 1300, group="a")
     code, out, said = ended(client("queue", "purge", "jobs", "group=a", limit, "--json"))
     first = json.loads(out)
