@@ -27,31 +27,35 @@ static struct {
 } library;
 
 static struct zk_sasl_settings settings;
+static struct zk_users users;
 static char service[256], host[256], default_realm[256];
 static char cause[512]; /* of the current step's failure, or empty */
 static char plugin_name[] = "coordd";
 
 /* --- callbacks --- */
 
-/* The file is read for each authentication, so a change needs no reload. */
+/* The file is read for each authentication, so a change needs no reload. Each fault is reported once. */
+static void read_users_again(void)
+{
+    static char reported[512];
+    char fault[sizeof reported] = "";
+    if (!zk_users_read(&users, settings.users_file, fault, sizeof fault) && strcmp(fault, reported) != 0)
+        settings.report_users_file(fault);
+    memcpy(reported, fault, sizeof reported);
+}
+
 static int look_up_password(void *context, sasl_server_params_t *server, unsigned flags, const char *user,
                             unsigned size)
 {
-    struct buffer password = {0};
-    int result = SASL_NOUSER;
     (void)context;
     if (flags & SASL_AUXPROP_AUTHZID) return SASL_OK;
-    if (settings.users_file &&
-        zk_users_file_find(settings.users_file, slice_of(user, size), &password, cause, sizeof cause) &&
-        password.size) {
-        server->utils->prop_set(server->propctx, SASL_AUX_PASSWORD, (const char *)password.data,
-                                (int)password.size);
-        result = SASL_OK;
-    } else if (!*cause) {
+    if (settings.users_file) read_users_again();
+    const char *password = zk_users_password(&users, slice_of(user, size));
+    if (password)
+        server->utils->prop_set(server->propctx, SASL_AUX_PASSWORD, password, (int)strlen(password));
+    else
         snprintf(cause, sizeof cause, "the SASL user is not in --zookeeper-users-file");
-    }
-    buffer_free(&password);
-    return result;
+    return password ? SASL_OK : SASL_NOUSER;
 }
 
 static int describe_plugin(const sasl_utils_t *utils, int max_version, int *version,
@@ -156,10 +160,8 @@ static bool prepare_kerberos(char *error, size_t error_size)
 
 static bool prepare_passwords(char *error, size_t error_size)
 {
-    struct buffer password = {0};
-    bool valid = zk_users_file_find(settings.users_file, SLICE(""), &password, error, error_size);
-    buffer_free(&password);
-    return valid && has_mechanism("DIGEST-MD5", "libsasl2-modules", error, error_size);
+    return zk_users_read(&users, settings.users_file, error, error_size) &&
+           has_mechanism("DIGEST-MD5", "libsasl2-modules", error, error_size);
 }
 
 bool zk_cyrus_load(const struct zk_sasl_settings *wanted, char *error, size_t error_size)

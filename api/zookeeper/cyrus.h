@@ -10,6 +10,8 @@ struct zk_sasl_settings {
     const char *users_file;         /* NULL turns DIGEST-MD5 off. */
     const char *keytab, *principal; /* NULL turns GSSAPI off. The principal is SERVICE/HOST[@REALM]. */
     bool strips_host, strips_realm; /* from the principals of the default realm */
+    /* Called, on the authenticating thread, if the users file has become invalid. */
+    void (*report_users_file)(const char *fault);
 };
 
 struct zk_sasl_step {

@@ -2,42 +2,71 @@
 #include "api/zookeeper/users_file.h"
 
 #include "base/lines.h"
+#include "coord/codec/time_text.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <stdio.h>
 
 enum { LINE_MAX_BYTES = 1 << 20 };
 
-static bool take_line(struct slice line, struct slice user, struct buffer *password)
+static bool is_blank_or_comment(struct slice line)
 {
-    if (!line.size || line.data[0] == '#') return true;
-    if (memchr(line.data, 0, line.size)) return false;
-    struct slice name = slice_take_until(&line, ':');
-    if (slice_equal(name, user) && !password->size) buffer_add_slice(password, line);
-    return name.size && line.size;
+    while (line.size && (line.data[0] == ' ' || line.data[0] == '\t')) line = slice_skip(line, 1);
+    return !text_trim(line).size || line.data[0] == '#';
 }
 
-bool zk_users_file_find(const char *path, struct slice user, struct buffer *password, char *error,
-                        size_t error_size)
+static const char *find(const json_t *passwords, struct slice name)
+{
+    return json_string_value(json_object_getn(passwords, (const char *)name.data, name.size));
+}
+
+/* Returns what is wrong with the line, or NULL. The message never quotes the line, which has a secret. White space
+ * is rejected instead of removed, because removing it would change a password that may be in use. */
+static const char *add_line(json_t *passwords, struct slice line)
+{
+    if (is_blank_or_comment(line)) return NULL;
+    if (memchr(line.data, 0, line.size)) return "the line contains a NUL byte; save the file as UTF-8";
+    struct slice password = line, name = slice_take_until(&password, ':');
+    if (!name.size || !password.size) return "the line must be NAME:PASSWORD";
+    if (text_trim(name).size != name.size) return "the name begins or ends with white space; remove it";
+    if (text_trim(password).size != password.size)
+        return "the password begins or ends with white space; remove it, or choose a different password";
+    const char *earlier = find(passwords, name);
+    if (earlier && !slice_is(password, earlier))
+        return "an earlier line has a different password for this user; remove one of the lines";
+    json_object_setn_new_nocheck(passwords, (const char *)name.data, name.size,
+                                 json_stringn_nocheck((const char *)password.data, password.size));
+    return NULL;
+}
+
+bool zk_users_read(struct zk_users *users, const char *path, char *error, size_t error_size)
 {
     FILE *file = fopen(path, "re");
     struct lines lines = {.max = LINE_MAX_BYTES};
+    json_t *passwords = json_object();
     uint8_t chunk[4096];
-    bool readable = file, valid = true;
-    while (readable && valid && !lines.ended && !*lines.error) {
+    const char *fault = NULL;
+    bool readable = file;
+    while (readable && !fault && !lines.ended) {
         lines_add(&lines, slice_of(chunk, fread(chunk, 1, sizeof chunk, file)));
         readable = !ferror(file);
-        while (readable && valid && lines_next(&lines)) valid = take_line(lines.text, user, password);
+        while (readable && !fault && lines_next(&lines)) fault = add_line(passwords, lines.text);
+        if (*lines.error) fault = lines.error;
     }
+    bool valid = readable && !fault;
     if (!readable)
         snprintf(error, error_size, "cannot read --zookeeper-users-file %s: %s", path, strerror(errno));
-    else if (*lines.error)
-        snprintf(error, error_size, "line %llu of --zookeeper-users-file %s: %s", lines.number, path,
-                 lines.error);
-    else if (!valid)
-        snprintf(error, error_size, "line %llu of --zookeeper-users-file %s must be NAME:PASSWORD",
-                 lines.number, path);
+    else if (fault)
+        snprintf(error, error_size, "line %llu of --zookeeper-users-file %s: %s", lines.number, path, fault);
     if (file) fclose(file);
     lines_free(&lines);
-    return readable && valid && !*lines.error;
+    json_decref(valid ? users->passwords : passwords);
+    if (valid) users->passwords = passwords;
+    return valid;
+}
+
+const char *zk_users_password(const struct zk_users *users, struct slice name)
+{
+    return find(users->passwords, name);
 }

@@ -14,6 +14,12 @@ static void report_zookeeper_client(const char *address, const char *why)
     LOG(WARN, "rejected a ZooKeeper client or request", {"client", address}, {"why", why});
 }
 
+static void report_users_file(const char *fault)
+{
+    LOG(ERROR, "the ZooKeeper users file is invalid; keeping the previous users until it is corrected",
+        {"why", fault});
+}
+
 bool front_ends_open(const struct config *config, char *error, size_t error_size)
 {
     enum { LARGE_REQUESTS_MIB = 512 }; /* The client's node has several decoded copies of a large multi. */
@@ -23,6 +29,7 @@ bool front_ends_open(const struct config *config, char *error, size_t error_size
                        LARGE_REQUESTS_MIB, (unsigned long long)(memory_limit() >> 20));
     struct slice strip = slice_text(config->zookeeper_principal_strip);
     struct zk_sasl_settings sasl = {.users_file = config->zookeeper_users_file,
+                                    .report_users_file = report_users_file,
                                     .keytab = config->zookeeper_keytab,
                                     .principal = config->zookeeper_principal,
                                     .strips_host = slice_is(strip, "host") || slice_is(strip, "both"),

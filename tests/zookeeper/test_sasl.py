@@ -157,8 +157,24 @@ def test_passwords(own_node: Start, users: Path) -> None:
     assert identity(node, username="bob", password="new") == "bob"
     users.write_text("# users\r\nbob:wide\r\n", encoding="utf-16")
     assert identity(node, username="bob", password="wide") == "bob"
+    users.write_text("  \n\t# indented: comment\n\u00a0\nbob:a #1\nbob:a #1\n")
+    assert identity(node, username="bob", password="a #1") == "bob"
+    users.write_text("")
+    assert identity(node, username="bob", password="a #1") is None
+
+
+def test_a_bad_edit_leaves_the_users_in_force(own_node: Start, users: Path) -> None:
+    node = own_node("--zookeeper-users-file", str(users))
+    for line, cause in [("eve", "the line must be"), ("eve:hunter2 ", "the password begins or ends"),
+                        ("eve\u00a0:hunter2", "the name begins or ends"), ("bob:hunter2", "an earlier line"),
+                        ("eve:\0", "the line contains a NUL")]:
+        users.write_text(f"bob:new\n{line}\n")
+        assert identity(node, **BOB) == "bob" and identity(node, username="bob", password="new") is None
+        assert node.log_text().count(f"line 2 of --zookeeper-users-file {users}: {cause}") == 1
     users.unlink()
-    assert identity(node, username="bob", password="new") is None and "cannot read --zookeeper-users-file" in node.log_text()
+    assert identity(node, **BOB) == "bob" and "cannot read --zookeeper-users-file" in node.log_text()
+    users.write_text("bob:new")
+    assert identity(node, **BOB) is None and "hunter2" not in node.log_text()
 
 
 def test_open_sessions_share_the_limit_on_attempts(own_node: Start, users: Path) -> None:
