@@ -19,6 +19,7 @@ extern char **environ;
 struct reading {
     struct config *config;
     bool given[CONFIG_ROWS_MAX];
+    const char *name_source; /* the line or the variable that has set the node's name, or NULL */
     char *error;
     size_t error_size;
 };
@@ -147,6 +148,8 @@ static bool give_meant(struct reading *reading, const struct config_row *row, co
                        const char *whole, const char *value)
 {
     if (reading->given[row - config_rows]) return true;
+    if (row->offset == offsetof(struct config, name))
+        reading->name_source = (const char *)arena_printf(&reading->config->texts, "%s", where).data;
     bool differ = strcmp(whole, value) != 0, called = differ && row->kind == CONFIG_NAME && is_name(whole),
          exists = differ && row->kind == CONFIG_PATH && access(whole, F_OK) == 0;
     if (exists)
@@ -286,6 +289,21 @@ static void put_defaults(struct reading *reading)
             CHECK(put(reading, &config_rows[i], config_rows[i].initial));
 }
 
+/* A name is permanent, so a node that already has data keeps even such a name. */
+static bool check_new_name(struct reading *reading)
+{
+    struct config *config = reading->config;
+    if (!config->name) return true;
+    struct slice name = slice_text(config->name);
+    if (text_trim(name).size == name.size && !strstr(config->name, "\u200b")) return true;
+    struct slice log = arena_printf(&config->texts, "%s/log", config->data_dir);
+    return access((const char *)log.data, F_OK) == 0 ||
+           REFUSE(reading,
+                  "%s has a no-break space or another invisible character, which would become part of the "
+                  "node's permanent name; remove it",
+                  reading->name_source ? reading->name_source : "--name");
+}
+
 void config_defaults(struct config *config)
 {
     *config = (struct config){0};
@@ -299,6 +317,7 @@ bool config_read(struct config *config, int argc, char *const *argv, char *error
     if (!read_flags(&reading, argc, argv) || !read_environment(&reading) || !read_file(&reading))
         return false;
     put_defaults(&reading);
+    if (!check_new_name(&reading)) return false;
     if (config->election_timeout_ms < 5 * config->heartbeat_ms)
         return REFUSE(&reading, "--election-timeout-ms must be at least 5 times --heartbeat-ms");
     if (config->second_admin_token_file && !config->admin_token_file)

@@ -2,6 +2,7 @@
 
 #include "base/failure.h"
 #include "base/lines.h"
+#include "coord/codec/time_text.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -91,14 +92,15 @@ static bool parse_line(struct parser *parser, struct slice line)
     if (line.size && memchr(line.data, 0, line.size))
         return parse_error(parser, "the line contains a NUL byte; save the file as UTF-8");
     line = trim(line);
-    if (!line.size || line.data[0] == '#') return true;
+    struct slice visible = text_trim(line);
+    if (!visible.size || visible.data[0] == '#') return true;
     const uint8_t *equals = memchr(line.data, '=', line.size);
     if (!equals) return parse_error(parser, "not a `key = value` line: '%.*s'", SLICE_ARGS(line));
     size_t size = (size_t)(equals - line.data);
     struct slice tail = slice_skip(line, size + 1), whole = trim(tail);
     struct config_line *parsed = arena_alloc(parser->arena, sizeof *parsed);
     *parsed = (struct config_line){.number = parser->number,
-                                   .key = copy_string(parser, trim(slice_of(line.data, size))),
+                                   .key = copy_string(parser, text_trim(slice_of(line.data, size))),
                                    .value = copy_string(parser, parse_value(whole, whole.data > tail.data)),
                                    .whole = copy_string(parser, whole)};
     CHAIN_APPEND(&parser->lines, parsed, link);

@@ -81,6 +81,7 @@ static void lines_are_read_as_people_save_them(void **state)
         {"data-dir = it's\n", "it's"},
         {"data-dir = \"\u201cd\u201d\"\n", "\u201cd\u201d"},
         {"data-dir = \u201cd\u201d\n", "d"},
+        {"\u00a0\n\u00a0# text\n\u00a0data-dir\u00a0=\u00a0d\n", "d"},
         {"data-dir =\u00a0\u201ed\u201c # text\n", "d"},
     };
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
@@ -162,6 +163,18 @@ static void quotes_that_enclose_nothing_are_taken_with_a_warning(void **state)
     assert_warned("settings:1: name: using `'n1'` literally");
     assert_true(reads("name = \"n1\"  # never was a name\n"));
     assert_string_equal(config.name, "n1");
+}
+
+static void only_a_node_with_data_keeps_an_invisible_space_in_its_name(void **state)
+{
+    (void)state;
+    assert_refused("\nname =\u00a0n1\n", "settings:2: name has a no-break space");
+    assert_refused("name = n1\u202f\n", "settings:1: name has a no-break space");
+    assert_refused("name = \u200bn1\n", "settings:1: name has a no-break space");
+    assert_int_equal(mkdir("log", 0700), 0);
+    assert_true(reads("name =\u00a0n1\ndata-dir = .\n"));
+    assert_string_equal(config.name, "\u00a0n1");
+    assert_int_equal(rmdir("log"), 0);
 }
 
 static void what_a_service_tells_is_left_alone(void **state)
@@ -354,6 +367,7 @@ int main(void)
         cmocka_unit_test(what_is_wrong_is_refused_with_its_line),
         cmocka_unit_test(a_directory_of_the_former_name_is_not_passed_over),
         cmocka_unit_test(quotes_that_enclose_nothing_are_taken_with_a_warning),
+        cmocka_unit_test(only_a_node_with_data_keeps_an_invisible_space_in_its_name),
         cmocka_unit_test(what_a_service_tells_is_left_alone),
         cmocka_unit_test(a_misspelt_variable_is_refused_by_name),
         cmocka_unit_test(a_hint_names_the_setting_with_the_same_purpose),
