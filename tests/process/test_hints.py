@@ -40,6 +40,7 @@ def test_groups_counts_the_eligible_members(node, client):
 
 def test_a_crontab_line_is_recognized(node):
     for line, cause in ("0 3 * * * /bin/backup", "ends with a command"), ("0 3 * * * backup --all", "a command"), \
-            ("CRON_TZ=UTC 0 3 * * *", "set time_zone"):
+            ("CRON_TZ=UTC 0 3 * * *", "set time_zone"), ("0 9 * * * America/New_York", "set time_zone"), \
+            ("0 0 9 * * * UTC", "set time_zone"), ("@daily Europe/Berlin", "set time_zone"), ("@every 10s", "set every"):
         status, _, answer = node.request("PUT", "/v1/schedules/s", {"queue": "q", "cron": line})
         assert status == 400 and cause in answer["detail"]
