@@ -89,6 +89,21 @@ def test_files_as_people_save_them(node, export, load):
         assert load(data)[0] == 0 and keys_in(export("")) == keys, data
 
 
+def test_an_export_of_consul(node, export, load):
+    keys = {b"app/": b"", b"app/mode": b"blue", b"app/blob": bytes(range(256))}
+    items = [{"key": key.decode(), "flags": 0, "value": base64.b64encode(value).decode()} for key, value in keys.items()]
+    text = json.dumps(items, indent="\t") + "\n"
+    for data, cause in [(text.replace('"Ymx1ZQ=="', '"blue!"'), "line 7: value must be base64"),
+                        (text.replace('0,\n\t\t"value": "Y', '42,\n\t\t"value": "Y'), "line 7: coordd cannot store Consul's flags"),
+                        (text[:text.index("app/blob")], "line 13: the array"), ('[{"key":"a","value":"YQ=="}]', "jq -c")]:
+        code, _, error = load(data.encode())
+        assert code == 2 and cause in error and not keys_in(export("")), error
+    for data in text.encode(), text.replace("\n", "\r\n").encode("utf-16"), json.dumps(items).encode(), \
+            "\n".join(map(json.dumps, items)).encode():
+        assert load(data) == (0, "imported 3 keys\n", "") and keys_in(export("")) == keys
+        node.request("DELETE", "/v1/kv?prefix=app/")
+
+
 def test_bad_input_writes_nothing(export, load):
     good = lines_of({b"%d" % number: b"v" for number in range(200)}).replace(b"\n", b"\r\n")
     first = b'{"coordd_export":1}\n'

@@ -20,7 +20,8 @@ static const struct usage usage = {
     .max_operands = 1,
     .text =
         "Writes the keys that coordd export has printed, from FILE or from standard input. It overwrites "
-        "existing keys and deletes none. Each line has the form {\"key\":\"a\",\"value\":\"1\"}.\n\n"
+        "existing keys and deletes none. Each line has the form {\"key\":\"a\",\"value\":\"1\"}. "
+        "It also reads the output of consul kv export.\n\n"
         "If the input is invalid or incomplete, nothing is written. To check that first, input from a pipe "
         "is copied to a temporary file in $TMPDIR or /tmp. The keys are then written in batches, not "
         "atomically. If the command is interrupted, run it again.\n\n"
@@ -114,7 +115,7 @@ static bool check_input(const struct cli_args *args, const struct input *input)
     for (struct key_line line; key_file_next(&file, &line);) continue;
     if (*file.error)
         cli_message(args, "%s, line %llu: %s; nothing was imported", input->name,
-                    file.lines.number ? file.lines.number : 1, file.error);
+                    file.number ? file.number : 1, file.error);
     key_file_free(&file);
     return !*file.error;
 }
@@ -298,9 +299,9 @@ static int write_input(struct cli_args *args, const struct input *input, uint64_
     bool sent = true;
     int code = EXIT_USAGE;
     for (struct key_line line; sent && key_file_next(&file, &line);)
-        sent = add_key(&import, &line, file.lines.number);
+        sent = add_key(&import, &line, file.number);
     if (*file.error)
-        cli_message(args, "%s changed during the import; line %llu: %s", input->name, file.lines.number,
+        cli_message(args, "%s changed during the import; line %llu: %s", input->name, file.number,
                     file.error);
     else
         code = sent && send_batch(&import) ? EXIT_DONE : report_failure(&import, input);

@@ -11,14 +11,15 @@
 
 enum { LINE_BYTES_MAX = 6 * (KV_KEY_MAX + KV_VALUE_MAX) + 4096 }; /* An escaped byte takes up to six. */
 
-/* The fields after the first six are ignored, so that the output of `coordd get --json` can be imported. */
-enum { KEY, VALUE, LEASE, EXPIRES, FIRST_LINE, LAST_LINE };
-static const char *const names[] = {"key",           "value",         "lease",    "expires_in_ms",
-                                    "coordd_export", "exported_keys", "revision", "create_revision",
-                                    "version",       "size",          "ttl_ms"};
+/* The fields after the first seven are ignored, so that the output of `coordd get --json` can be imported. */
+enum { KEY, VALUE, LEASE, EXPIRES, FIRST_LINE, LAST_LINE, FLAGS };
+static const char *const names[] = {"key",           "value", "lease",    "expires_in_ms",   "coordd_export",
+                                    "exported_keys", "flags", "revision", "create_revision", "version",
+                                    "size",          "ttl_ms"};
 enum { FIELDS = sizeof names / sizeof *names };
 
 #define EXAMPLE "each line must be one JSON object, such as {\"key\":\"a\",\"value\":\"1\"}"
+#define NO_ARRAY "an array is not JSON Lines; convert it with jq -c '.[]'"
 #define IF_EDITED "if that is intended, remove the lines with coordd_export and exported_keys"
 
 __attribute__((format(printf, 2, 3))) static bool fail(struct key_file *file, const char *format, ...)
@@ -34,7 +35,7 @@ __attribute__((format(printf, 2, 3))) static bool fail(struct key_file *file, co
 static bool split(struct key_file *file, struct slice text, struct slice fields[FIELDS])
 {
     struct json_fault fault;
-    if (text.data[0] == '[') return fail(file, "an array is not JSON Lines; convert it with jq -c '.[]'");
+    if (text.data[0] == '[') return fail(file, NO_ARRAY);
     if (text.data[0] != '{') return fail(file, "the line does not start with {; " EXAMPLE);
     if (!utf8_valid(text))
         return fail(file, "byte %zu is not UTF-8 text; save the file as UTF-8", utf8_size(text) + 1);
@@ -81,8 +82,22 @@ static bool read_number(struct key_file *file, struct slice json, uint64_t *numb
     return number_from_text(number_plain(json, &file->arena), number);
 }
 
-static bool read_key(struct key_file *file, const struct slice fields[FIELDS], struct key_line *line)
+/* Rewrites Consul's value in the form that an export has. */
+static bool convert_consul_value(struct key_file *file, struct slice fields[FIELDS])
 {
+    struct slice bytes;
+    if (!slice_is(fields[FLAGS], "0"))
+        return fail(file,
+                    "coordd cannot store Consul's flags; set them to 0, or remove the key if it is a lock");
+    fields[VALUE] = arena_printf(&file->arena, "{\"base64\":%.*s}",
+                                 SLICE_ARGS(fields[VALUE].size ? fields[VALUE] : SLICE("\"\"")));
+    return decode_base64(&file->arena, fields[VALUE], &bytes) ||
+           fail(file, "value must be base64, because flags marks this key as one of consul kv export");
+}
+
+static bool read_key(struct key_file *file, struct slice fields[FIELDS], struct key_line *line)
+{
+    if (fields[FLAGS].size && !convert_consul_value(file, fields)) return false;
     *line = (struct key_line){.key_json = fields[KEY],
                               .value_json = fields[VALUE],
                               .expires = fields[LEASE].size || fields[EXPIRES].size};
@@ -132,19 +147,57 @@ static bool next_line(struct key_file *file)
 {
     uint8_t chunk[64 << 10];
     while (!*file->error && !lines_next(&file->lines)) {
+        file->number = file->lines.number;
         if (*file->lines.error) return fail(file, "%s", file->lines.error);
         if (file->lines.ended) return false;
         lines_add(&file->lines, slice_of(chunk, fread(chunk, 1, sizeof chunk, file->source)));
         if (ferror(file->source)) return fail(file, "%s", strerror(errno));
     }
+    file->number = file->lines.number;
     return !*file->error;
+}
+
+static void count_lines(struct key_file *file, size_t until)
+{
+    for (; file->counted < until; file->counted++) file->number += file->array.data[file->counted] == '\n';
+}
+
+/* Reads the rest of the input, from the current line on. */
+static bool open_array(struct key_file *file)
+{
+    struct json_fault fault;
+    unsigned long long first = file->number;
+    do {
+        if (file->array.size) buffer_add_byte(&file->array, '\n');
+        buffer_add_slice(&file->array, file->lines.text);
+    } while (next_line(file));
+    if (*file->error) return false;
+    file->number = first;
+    if (!json_check(buffer_slice(&file->array), &file->arena, &fault)) {
+        count_lines(file, fault.at < file->array.size ? fault.at : file->array.size);
+        return fail(file, "the array %s", fault.what);
+    }
+    file->items = json_inside(json_trim(buffer_slice(&file->array)));
+    return true;
+}
+
+static bool next_item(struct key_file *file, struct key_line *line)
+{
+    struct slice item, fields[FIELDS] = {0};
+    if (*file->error || !json_next(&file->items, NULL, &item)) return false;
+    count_lines(file, (size_t)(item.data - file->array.data));
+    arena_reset(&file->arena);
+    if (item.data[0] == '{' && !split(file, item, fields)) return false;
+    return fields[FLAGS].size ? read_key(file, fields, line) : fail(file, NO_ARRAY);
 }
 
 bool key_file_next(struct key_file *file, struct key_line *line)
 {
+    if (file->array.size) return next_item(file, line);
     while (next_line(file)) {
         struct slice text = text_trim(file->lines.text), fields[FIELDS] = {0};
         if (!text.size) continue;
+        if (!file->has_content && text.data[0] == '[') return open_array(file) && next_item(file, line);
         file->has_content = true;
         arena_reset(&file->arena);
         if (!split(file, text, fields)) return false;
@@ -163,5 +216,6 @@ bool key_file_next(struct key_file *file, struct key_line *line)
 void key_file_free(struct key_file *file)
 {
     lines_free(&file->lines);
+    buffer_free(&file->array);
     arena_free(&file->arena);
 }

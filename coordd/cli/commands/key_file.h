@@ -5,7 +5,9 @@
  *     {"key":"b","value":"2","lease":"L700000","expires_in_ms":5000}
  *     {"exported_keys":2}
  *
- * The first and the last line are optional, but each requires the other. A file may have several exports. */
+ * The first and the last line are optional, but each requires the other. A file may have several exports.
+ *
+ * It also reads the array that `consul kv export` writes. Its items have `flags`, and a `value` in base64. */
 #ifndef COORDD_CLI_KEY_FILE_H
 #define COORDD_CLI_KEY_FILE_H
 
@@ -26,6 +28,10 @@ struct key_line {
 struct key_file {
     FILE *source;
     struct lines lines;
+    unsigned long long number; /* the line of the current key or of the error; 0 in an empty file */
+    struct buffer array;       /* the whole input, if it is an array */
+    struct slice items;        /* the items of `array` that have not been read */
+    size_t counted;            /* `number` includes the line breaks in this many bytes of `array`. */
     struct arena arena;
     bool has_content, in_export;
     unsigned long long keys; /* in the current export */
