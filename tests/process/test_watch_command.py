@@ -1,7 +1,11 @@
 """`coordd watch PREFIX -- COMMAND`."""
 
+import json
 import signal
 
+import pytest
+
+from tests.clients.relay import PASS, Relay, response, stream
 from tests.support.client import alive, ended, lines, pids
 from tests.support.node import until
 from tests.support.wrappers import UNTIL_GO
@@ -29,6 +33,27 @@ def test_a_failed_run_is_repeated_and_sigterm_reaches_the_command(client, tmp_pa
     command, = pids(tmp_path, 1)
     watch.terminate()
     assert "exit status 7; retrying" in ended(watch)[2] and not alive(command)
+
+
+@pytest.mark.parametrize("gap", [response(410, "revision_gone"), stream({"type": "reset", "revision": 9})], ids=["410", "reset"])
+def test_a_gap_in_the_history_is_repaired_or_ends_the_watch(node, client, tmp_path, gap):
+    """The first stream ends after a bookmark, and the request that resumes it finds the gap."""
+    node.request("PUT", "/v1/kv/a", "1")
+
+    def watch(*arguments):
+        replies = [stream({"type": "bookmark", "revision": 1}, {"type": "end"}) + b"0\r\n\r\n", gap]
+        relay.rule = lambda request: replies.pop(0) if "/watch" in request.target and replies else PASS
+        return client("watch", "/kv/", "--endpoints", relay.url, *arguments)
+
+    with Relay(node.port) as relay:
+        code, out, said = ended(watch(), 60)
+        assert (code, out) == (1, "") and "some changes were missed" in said
+        code, out, _ = ended(watch("--initial", "--json", "--events=1"))
+        assert (code, [json.loads(line)["type"] for line in out.splitlines()]) == (0, ["reset", "present"])
+        runner = watch("--", "sh", "-c", '"$COORDD" get a >seen')
+        assert "starting again" in runner.stderr.readline()
+        node.request("PUT", "/v1/kv/a", "2")
+        until(lambda: lines(tmp_path / "seen") == ["2"], "the command runs after the gap")
 
 
 def test_arguments(node, client):

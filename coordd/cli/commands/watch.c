@@ -13,14 +13,15 @@ static const struct usage usage = {
     .max_operands = 1,
     .optional_command = true,
     .json = true,
-    .text = "Prints each change to the objects whose paths start with PREFIX, such as /locks/, /kv/app/ or "
-            "/queues/mail, until it is stopped. Without PREFIX, it watches all objects.\n\n"
-            "If a node fails, the watch resumes on another node without missing or repeating a change. Only "
-            "the output of --initial may start again. If the history no longer reaches back far enough, it "
-            "prints a warning and continues with new changes. If the cluster is recreated, the watch starts "
-            "again from its first revision, or with --initial from a reset event.\n\n"
-            "With PREFIX and COMMAND, it prints no events. It runs COMMAND at the start and after changes, "
-            "one run at a time. A burst of changes causes one run, and a run that fails is retried.",
+    .text =
+        "Prints each change to the objects whose paths start with PREFIX, such as /locks/, /kv/app/ or "
+        "/queues/mail, until it is stopped. Without PREFIX, it watches all objects.\n\n"
+        "If a node fails, the watch resumes on another node without missing or repeating a change. Only "
+        "the output of --initial may start again. If the history no longer reaches back far enough, it "
+        "exits with 1. If the cluster is recreated, it starts again from the first revision. With --initial, "
+        "it instead prints a reset event and the current objects in both cases.\n\n"
+        "With PREFIX and COMMAND, it prints no events. It runs COMMAND at the start and after changes, "
+        "one run at a time. A burst of changes causes one run, and a run that fails is retried.",
     .options = {{"since", "REVISION",
                  "Start with the first change after this revision (default: the current revision)", true},
                 {"since-time", "TIME",
@@ -121,6 +122,20 @@ static void restart(struct watch *watch)
     fflush(stdout);
 }
 
+/* Returns false if the output would silently lack the missed changes. */
+static bool repair_gap(struct watch *watch)
+{
+    bool can_repair = watch->args->has_command || cli_option(watch->args, "initial");
+    cli_message(watch->args, "the history since %s%s is no longer available, so some changes were missed; %s",
+                *watch->since ? "revision " : "",
+                *watch->since || !watch->since_time ? watch->since : watch->since_time,
+                can_repair ? "starting again from the current state"
+                           : "use --initial to start from the current state");
+    if (can_repair) restart(watch);
+    watch->history_lost = !can_repair;
+    return can_repair;
+}
+
 static bool has_valid_options(const struct cli_args *args, uint64_t timeout_ms)
 {
     const char *since = cli_option(args, "since");
@@ -176,20 +191,11 @@ int watch_command(int argc, char **argv)
                  (!connected || response.permanent ||
                   (response.status && response.status < 500 && response.status != 429)))
             break;
-        if (watch.history_lost) {
-            cli_message(&args,
-                        "the history since %s%s is no longer available, so some changes were missed; "
-                        "continuing with new changes",
-                        *watch.since ? "revision " : "",
-                        *watch.since || !watch.since_time ? watch.since : watch.since_time);
-            watch.since_time = NULL;
-            *watch.since = 0;
-            watch.history_lost = false;
-        }
+        if (watch.history_lost && !repair_gap(&watch)) break;
         client_pause(client, boot_ms() + watch.pause_ms);
         watch.pause_ms = events_next_pause_ms(watch.pause_ms);
     }
-    code = watch.done ? EXIT_DONE : cli_failed(&args, &response);
+    code = watch.done ? EXIT_DONE : watch.history_lost ? EXIT_REJECTED : cli_failed(&args, &response);
     if (args.has_command) trigger_close(&watch.trigger);
     response_free(&response);
     client_close(client);
