@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { LINE_MAX_BYTES = 1 << 20 };
 
@@ -18,7 +19,10 @@ static bool is_blank_or_comment(struct slice line)
 
 static const char *find(const json_t *passwords, struct slice name)
 {
-    return json_string_value(json_object_getn(passwords, (const char *)name.data, name.size));
+    char *key = strndup((const char *)name.data, name.size);
+    const json_t *password = key && strlen(key) == name.size ? json_object_get(passwords, key) : NULL;
+    free(key);
+    return json_string_value(password);
 }
 
 /* Returns what is wrong with the line, or NULL. The message never quotes the line, which has a secret. White space
@@ -35,8 +39,10 @@ static const char *add_line(json_t *passwords, struct slice line)
     const char *earlier = find(passwords, name);
     if (earlier && !slice_is(password, earlier))
         return "an earlier line has a different password for this user; remove one of the lines";
-    json_object_setn_new_nocheck(passwords, (const char *)name.data, name.size,
-                                 json_stringn_nocheck((const char *)password.data, password.size));
+    char *key = strndup((const char *)name.data, name.size);
+    json_object_set_new_nocheck(passwords, key,
+                                json_stringn_nocheck((const char *)password.data, password.size));
+    free(key);
     return NULL;
 }
 
