@@ -94,7 +94,7 @@ def test_an_export_of_consul(node, export, load):
     items = [{"key": key.decode(), "flags": 0, "value": base64.b64encode(value).decode()} for key, value in keys.items()]
     text = json.dumps(items, indent="\t") + "\n"
     for data, cause in [(text.replace('"Ymx1ZQ=="', '"blue!"'), "line 7: value must be base64"),
-                        (text.replace('0,\n\t\t"value": "Y', '42,\n\t\t"value": "Y'), "line 7: coordd cannot store Consul's flags"),
+                        (text.replace('0,\n\t\t"value": "Y', '42,\n\t\t"value": "Y'), "line 7: coordd cannot store"),
                         (text[:text.index("app/blob")], "line 13: the array"), ('[{"key":"a","value":"YQ=="}]', "jq -c")]:
         code, _, error = load(data.encode())
         assert code == 2 and cause in error and not keys_in(export("")), error

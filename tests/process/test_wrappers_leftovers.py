@@ -74,7 +74,8 @@ def test_a_worker_waits_for_the_output_of_a_filter(node: Node, client: Start, tm
 
 
 def test_a_failed_check_waits_for_the_output_of_a_filter(node: Node, client: Start) -> None:
-    client("member", "web", "a", "--ttl=3s", "--check-timeout=1m", "--check-output", "--check", f"bash -c '{LATE_FILTER}; exit 2'")
+    check = f"bash -c '{LATE_FILTER}; exit 2'"
+    client("member", "web", "a", "--ttl=3s", "--check-timeout=1m", "--check-output", "--check", check)
     reason = until(lambda: "exit" in (found := get(node, "/v1/groups/web/members/a").get("health_reason") or "") and found,
                    "the check has failed")
     assert reason == "exit status 2: sent"
@@ -83,9 +84,9 @@ def test_a_failed_check_waits_for_the_output_of_a_filter(node: Node, client: Sta
 @pytest.mark.parametrize("background", [UNTIL_GO, "yes"], ids=["silent", "endless"])
 def test_a_daemon_that_inherits_the_output_does_not_block_a_worker(node: Node, client: Start, tmp_path: Path,
                                                                    background: str) -> None:
-    task = enqueue(node)
+    task, script = enqueue(node), f"echo sent; ({background}) 2>&- &"
     try:
-        code, _, said = ended(client("work", "jobs", "--tasks=1", "--ttl=1h", "--", "sh", "-c", f"echo sent; ({background}) 2>&- &"))
+        code, _, said = ended(client("work", "jobs", "--tasks=1", "--ttl=1h", "--", "sh", "-c", script))
         assert code == 0 and "may be incomplete" in said and get(node, task)["result"].startswith("sent")
     finally:
         (tmp_path / "go").touch()
