@@ -110,6 +110,8 @@ enum field_flag {
     FIELD_DEFAULTED = 262144,
     /* A token or a lease that is null in an error, because a careless client would use it as its own. */
     FIELD_OF_HOLDER = 1048576,
+    /* TEXT, BYTES: omitting this argument widens a write, so an empty one, as from an unset variable, is rejected. */
+    FIELD_SELECTOR = 2097152,
     FIELD_ON_REQUEST = 8192, /* LIST in a result: it is omitted from JSON if it is empty */
     FIELD_EITHER = 1024,     /* NAME: exactly one of the fields with this flag must be set */
     FIELD_SIGNED = 512       /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */

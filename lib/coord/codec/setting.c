@@ -114,6 +114,13 @@ static bool plain_text(struct slice text, bool lines)
     return utf8_valid(text);
 }
 
+static bool selects(struct setting *setting, const struct field *field, struct slice text)
+{
+    return text.size || !(field->flags & FIELD_SELECTOR) ||
+           complain(setting, field,
+                    "is empty; give it a value, or omit it if it should not restrict the request");
+}
+
 static bool check_text(struct setting *setting, const struct field *field, struct slice text)
 {
     if (!plain_text(text, field->flags & FIELD_LINES))
@@ -128,7 +135,7 @@ static bool check_text(struct setting *setting, const struct field *field, struc
 
 static bool put_text(struct setting *setting, const struct field *field, struct slice text)
 {
-    if (!check_text(setting, field, text)) return false;
+    if (!selects(setting, field, text) || !check_text(setting, field, text)) return false;
     text = arena_copy(setting->arena, text);
     memcpy(place_of(setting, field), &text, sizeof text);
     return once(setting, field);
@@ -171,6 +178,7 @@ bool setting_bytes(struct setting *setting, const struct field *field, struct sl
 {
     size_t max = field->max ? (size_t)field->max : 255;
     if (field->type != FIELD_BYTES) return complain(setting, field, "has the wrong type");
+    if (!selects(setting, field, bytes)) return false;
     if (bytes.size < field->min || bytes.size > max) {
         setting->complaint = arena_printf(setting->arena, "%s must be %zu to %zu bytes long", field->name,
                                           (size_t)field->min, max);

@@ -7,11 +7,11 @@
 #include "coord/primitive/kv/kv_results.h"
 
 static const struct field delete_prefix_fields[] = {
-    FIELD(1, BYTES, kv_delete_prefix_args, prefix, "prefix", .max = KV_KEY_MAX,
+    FIELD(1, BYTES, kv_delete_prefix_args, prefix, "prefix", .flags = FIELD_SELECTOR, .max = KV_KEY_MAX,
           .about = "Delete the keys that start with this prefix."),
-    FIELD(2, BYTES, kv_delete_prefix_args, from, "from", .max = KV_KEY_MAX + 1,
+    FIELD(2, BYTES, kv_delete_prefix_args, from, "from", .flags = FIELD_SELECTOR, .max = KV_KEY_MAX + 1,
           .about = "Start of the key range (inclusive)."),
-    FIELD(3, BYTES, kv_delete_prefix_args, to, "to", .max = KV_KEY_MAX + 1,
+    FIELD(3, BYTES, kv_delete_prefix_args, to, "to", .flags = FIELD_SELECTOR, .max = KV_KEY_MAX + 1,
           .about = "End of the key range (exclusive)."),
     FIELD(4, UINT, kv_delete_prefix_args, limit, "limit", .min = 1, .max = KV_DELETE_MAX,
           .about = "Atomically delete at most this many keys, in key order. Fewer are deleted if the keys "

@@ -47,7 +47,7 @@ struct import {
     bool more, dry_run;
 };
 static const struct field begin_fields[] = {
-    FIELD(1, BYTES, import, path, "path", .max = ZNODE_PATH_MAX, .level = 9,
+    FIELD(1, BYTES, import, path, "path", .flags = FIELD_SELECTOR, .max = ZNODE_PATH_MAX, .level = 9,
           .about = "Imports only the subtree at this path, such as `/solr`, which must not exist. ZooKeeper "
                    "clients get `NoAuth` there until the import finishes, and can use all other znodes."),
     FIELD(2, BOOL, import, dry_run, "dry_run", .level = 9,
