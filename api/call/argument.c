@@ -2,6 +2,7 @@
 
 #include "coord/calendar/cron.h"
 #include "coord/codec/number_text.h"
+#include "coord/codec/record_field.h"
 #include "coord/codec/time_text.h"
 
 /* Names come from outside; what is shown of them is short and printable. */
@@ -93,37 +94,70 @@ void argument_warn_of(struct argument *argument, const char *name, struct slice 
         warning_join(arena, *warning, arena_printf(arena, "%.*s: %.*s", SLICE_ARGS(path), SLICE_ARGS(text)));
 }
 
-void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms, uint64_t max_ms)
-{
-    unsigned long long number = bare_ms;
-    if (duration_suggests_seconds(bare_ms, max_ms))
-        argument_warn_of(argument, name,
-                         arena_printf(argument->setting.arena,
-                                      "%llu was read as %llu ms; write %llus for seconds", number, number,
-                                      number));
-}
-
-/* Who writes so few may have meant a span from now. */
-static void warn_of_1970(struct argument *argument, const char *name, uint64_t number)
-{
-    if (number && number < 1000000000)
-        argument_warn_of(
-            argument, name,
-            arena_printf(argument->setting.arena,
-                         "%llu was read as a time in 1970; write a timestamp such as 2026-12-24T08:00:00Z",
-                         (unsigned long long)number));
-}
-
-bool argument_text(struct argument *argument, const struct field *field, struct slice text)
+/* A member has a lease, so it is a grant and not a set of stored settings. */
+void argument_doubt(struct argument *argument, const char *name, const struct field *field, struct slice what)
 {
     struct arena *arena = argument->setting.arena;
-    if (field->type == FIELD_DURATION)
-        argument_warn(argument, field->name, duration_bare_ms(number_plain(text, arena)), field->max);
-    if (field->type == FIELD_TIME)
-        warn_of_1970(argument, field->name, duration_bare_ms(number_plain(text, arena)));
-    const char *warning = field->type == FIELD_CRON ? cron_warning(text_collapse_spaces(text, arena)) : NULL;
-    if (warning) argument_warn_of(argument, field->name, slice_text(warning));
-    return setting_text(&argument->setting, field, text) || argument_refuse_complaint(argument, field);
+    struct doubt *doubt = arena_alloc(arena, sizeof *doubt);
+    struct slice path = argument_path(argument, slice_text(name));
+    bool is_stored = argument->shown && !record_field(argument->shown, SLICE("lease"));
+    *doubt = (struct doubt){.path = path,
+                            .detail = arena_printf(arena, "%.*s %.*s", SLICE_ARGS(path), SLICE_ARGS(what)),
+                            .shown = is_stored ? argument->shown : NULL,
+                            .record = argument->setting.record,
+                            .args = argument->setting.data,
+                            .field = field};
+    CHAIN_APPEND(&argument->problem->doubts, doubt, link);
+}
+
+bool argument_settle(struct problem *problem)
+{
+    CHAIN_EACH (doubt, &problem->doubts, link) {
+        if (doubt->shown) continue;
+        problem->outcome = OUTCOME_BAD_FIELD;
+        problem->field = doubt->path;
+        problem->detail = doubt->detail;
+        return false;
+    }
+    return true;
+}
+
+struct slice argument_missing_unit(struct arena *arena, struct slice text, uint64_t max_ms)
+{
+    unsigned long long number = duration_bare_ms(number_plain(text, arena));
+    if (!duration_suggests_seconds(number, max_ms)) return (struct slice){0};
+    return arena_printf(arena, "needs a unit; write %llus for seconds, or %llums for milliseconds", number,
+                        number);
+}
+
+/* A client that writes such a small number probably means a duration from now. */
+static struct slice time_in_1970(struct arena *arena, struct slice text)
+{
+    unsigned long long number = duration_bare_ms(number_plain(text, arena));
+    if (!number || number >= 1000000000) return (struct slice){0};
+    return arena_printf(
+        arena, "would be a time in 1970; instead of %llu, write a timestamp such as 2026-12-24T08:00:00Z",
+        number);
+}
+
+static struct slice doubt_about(struct arena *arena, const struct field *field, struct slice text)
+{
+    if (field->type == FIELD_DURATION) return argument_missing_unit(arena, text, field->max);
+    if (field->type == FIELD_TIME) return time_in_1970(arena, text);
+    const char *ambiguity =
+        field->type == FIELD_CRON ? cron_ambiguity(text_collapse_spaces(text, arena)) : NULL;
+    return ambiguity ? slice_text(ambiguity) : (struct slice){0};
+}
+
+/* If the value is also out of range, the doubt explains that better. */
+bool argument_text(struct argument *argument, const struct field *field, struct slice text)
+{
+    struct slice doubt = doubt_about(argument->setting.arena, field, text);
+    bool is_valid = setting_text(&argument->setting, field, text);
+    if (!doubt.size) return is_valid || argument_refuse_complaint(argument, field);
+    if (!is_valid) return argument_refuse(argument, slice_text(field->name), (const char *)doubt.data);
+    argument_doubt(argument, field->name, field, doubt);
+    return true;
 }
 
 /* The record that is given by its members; this is the first, or one after it. NULL: refused. */
@@ -172,14 +206,16 @@ bool argument_named(struct argument *argument, struct slice name, struct slice t
     return field && argument_text(argument, field, text);
 }
 
-static void warn_of_omissions(struct argument *argument)
+static void doubt_omissions(struct argument *argument)
 {
     const struct record *record = argument->setting.record;
-    for (size_t i = 0; i < record->field_count; i++)
-        if ((record->fields[i].flags & FIELD_EXPECTED) && !(argument->setting.given >> i & 1))
-            argument_warn_of(
-                argument, record->fields[i].name,
-                SLICE("missing or null, so it was read as empty; send an empty string if you mean that"));
+    for (size_t i = 0; i < record->field_count; i++) {
+        const struct field *field = &record->fields[i];
+        if (!(field->flags & FIELD_EXPECTED) || argument->setting.given >> i & 1) continue;
+        if (!bool_at(record_field(record, SLICE("ignore_value")), argument->setting.data))
+            argument_doubt(argument, field->name, field,
+                           SLICE("is missing or null; for an empty value, send \"\""));
+    }
 }
 
 /* The revision is not used as a condition, because clients also restore saved responses on purpose. */
@@ -208,7 +244,7 @@ static void warn_of_lost_update(struct argument *argument)
 
 bool argument_done(struct argument *argument)
 {
-    warn_of_omissions(argument);
+    doubt_omissions(argument);
     warn_of_lost_update(argument);
     for (struct argument *nested = argument->nested; nested; nested = nested->next_nested)
         if (!argument_done(nested)) return false;

@@ -33,9 +33,13 @@ bool argument_refuse_complaint(struct argument *argument, const struct field *fi
  * sets the problem and returns NULL. */
 const struct field *argument_field(struct argument *argument, struct slice name);
 bool argument_text(struct argument *argument, const struct field *field, struct slice text);
-/* Adds a warning to the response if the client probably meant a duration without a unit as seconds. `max_ms`
+/* Adds a doubt about the named field, or about the settings as a whole if `field` is NULL. `what` completes a sentence
+ * that begins with the name. */
+void argument_doubt(struct argument *argument, const char *name, const struct field *field,
+                    struct slice what);
+/* Returns the doubt about a duration whose number the client probably meant as seconds, or an empty string. `max_ms`
  * is the maximum of the field, or 0 if it has none. */
-void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms, uint64_t max_ms);
+struct slice argument_missing_unit(struct arena *arena, struct slice text, uint64_t max_ms);
 /* Like argument_text, but finds the field by its name, which may be dotted, as in "claim.max". */
 bool argument_named(struct argument *argument, struct slice name, struct slice text);
 /* Adds a warning about the named field to the response. */
@@ -44,5 +48,7 @@ void argument_warn_of(struct argument *argument, const char *name, struct slice 
 /* Applies the defaults and checks the required fields, including those of records that argument_named has
  * started. Call it after all input has been read. */
 bool argument_done(struct argument *argument);
+/* Call this last. Returns false, with the problem set, if a doubt cannot concern stored settings. */
+bool argument_settle(struct problem *problem);
 
 #endif

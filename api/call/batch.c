@@ -144,7 +144,9 @@ bool batch_read_item(const struct batch_item *item, size_t position, const struc
     argument.setting.record = operation->args;
     argument.setting.data = call->request.args = arena_alloc(&call->arena, operation->args->size);
     argument.shown = operation->shown;
-    if (!body_parse_fields(&argument, item->text) || !argument_done(&argument)) return false;
+    if (!body_parse_fields(&argument, item->text)) return false;
+    empty_value_accept(operation, &argument, item->text);
+    if (!argument_done(&argument)) return false;
     if (operation_wait_ms(operation, call->request.args))
         return argument_refuse(&argument, SLICE("wait"),
                                "must be 0 in a batch; to wait, send this operation as a separate request");
@@ -153,9 +155,11 @@ bool batch_read_item(const struct batch_item *item, size_t position, const struc
         return false;
     if (operation->kind == OPERATION_COMMAND && !inherit_headers(headers, position, &argument, &own))
         return false;
-    empty_put_warn_nested(operation, &argument);
+    empty_put_check(operation, &argument, item->text);
+    call->request.doubts = problem->doubts;
     call->response.warning = problem->warning;
-    return conditions_apply(&own, operation, &argument, call);
+    empty_join_warn(call, &argument);
+    return argument_settle(problem) && conditions_apply(&own, operation, &argument, call);
 }
 
 void batch_write_key(const struct batch_item *item, size_t position, const struct conditions *headers,

@@ -149,7 +149,7 @@ static bool set_operation(struct argument *argument, const struct field *field, 
         .problem = argument->problem,
     };
     if (!body_parse_fields(&nested, value) || !argument_done(&nested)) return false;
-    empty_put_warn_nested(operation, &nested);
+    empty_put_check(operation, &nested, value);
     return true;
 }
 

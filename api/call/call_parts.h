@@ -4,6 +4,7 @@
 #ifndef COORDD_API_CALL_CALL_PARTS_H
 #define COORDD_API_CALL_CALL_PARTS_H
 
+#include "api/call/doubt.h"
 #include "api/call/pool.h"
 #include "api/call/stream.h"
 #include "base/chain.h"
@@ -39,8 +40,9 @@ struct call_request {
     bool hides_replayed_grant;
     const struct caller *caller; /* who sent the request (coord/access/access.h) */
     struct entrance entrance;
-    uint64_t arrived_ms; /* the CLOCK_BOOTTIME at which the API thread read the request */
-    uint64_t wait_ms;    /* how long the call may wait for a grant or a change; 0: it does not wait */
+    struct doubt_chain doubts; /* COMMAND: those that the node decides */
+    uint64_t arrived_ms;       /* the CLOCK_BOOTTIME at which the API thread read the request */
+    uint64_t wait_ms;          /* how long the call may wait for a grant or a change; 0: it does not wait */
     /* COMMAND: the size of a body above 64 KiB if the call does not wait, else 0. Other calls may overtake
      * a large one. */
     size_t large;
@@ -87,6 +89,7 @@ struct call_response {
     uint64_t file_size; /* If this is not 0, the response is a backup in the file descriptor `file`. */
     int file;
     struct slice warning; /* a warning for the client (problem.h) */
+    struct slice field;   /* the field at fault in an error, or empty */
 };
 
 /* Why a call waits in the node, which determines the one module that holds it. */

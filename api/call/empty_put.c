@@ -1,55 +1,60 @@
 #include "api/call/empty_put.h"
 
+#include "base/check.h"
 #include "base/json_read.h"
 
-#include <stdio.h>
+#define JOIN_WARNING "the request had no settings, so the member has lost its address and other details"
 
-#define WARNING                                                                                              \
-    "the request had no settings or rules, so any earlier ones were reset; if you uploaded a file, check "   \
-    "that it is not empty"
-#define TASK_WARNING "the body was empty, so the task has no payload; if that is intended, send {}"
+#define STATE_CHANGES "paused draining turn"
+#define NO_SETTINGS STATE_CHANGES " if_match"
+/* A member's details are reset even if the request sets how its membership starts. */
+#define NO_DETAILS "token on_conflict resume ttl initial_health"
 
-/* A request that has only conditions or changes of state still resets all settings. */
-static bool is_setting(const struct field *field)
+static bool is_listed(struct slice name, const char *names)
 {
-    static const char *const others[] = {"if_match", "token", "on_conflict", "paused",
-                                         "draining", "turn",  "resume"};
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        if (strcmp(field->name, others[i]) == 0) return false;
+    for (struct slice rest = slice_text(names); rest.size;)
+        if (slice_equal(slice_take_until(&rest, ' '), name)) return true;
+    return false;
+}
+
+/* The required fields of these operations name the object. */
+static bool gives_only(const struct argument *argument, const char *names)
+{
+    const struct record *record = argument->setting.record;
+    for (size_t i = 0; i < record->field_count; i++) {
+        const struct field *field = &record->fields[i];
+        bool is_name = field->flags & FIELD_REQUIRED && field->type == FIELD_NAME;
+        if (argument->setting.given >> i & 1 && !is_name && !is_listed(slice_text(field->name), names))
+            return false;
+    }
     return true;
 }
 
-/* A member's address and other details are reset even if the request sets how its membership starts. */
-static bool is_membership_option(const struct operation *operation, const struct field *field)
+static bool is_join(const struct operation *operation)
 {
-    return strcmp(operation->name, "group.join") == 0 &&
-           (strcmp(field->name, "ttl") == 0 || strcmp(field->name, "initial_health") == 0);
+    return operation->shown && strcmp(operation->name, "group.join") == 0;
 }
 
-void empty_put_warn(struct call *call, const struct argument *argument, uint64_t path_fields)
+/* A null is what jq makes of a missing value, and a change of state belongs into a PATCH. */
+static bool asks_for_defaults(struct slice body, struct arena *arena)
 {
-    const struct operation *operation = call->request.operation;
-    if (!operation->shown || strcmp(operation->method, "PUT") != 0) return;
-    uint64_t given = argument->setting.given & ~path_fields;
-    for (size_t i = 0; i < operation->args->field_count; i++) {
-        const struct field *field = &operation->args->fields[i];
-        if ((given >> i & 1) && is_setting(field) && !is_membership_option(operation, field)) return;
-    }
-    call->response.warning = warning_join(&call->arena, SLICE(WARNING), call->response.warning);
+    struct slice object = json_trim(utf8_skip_bom(body)), name, value;
+    if (!slice_starts_with(object, SLICE("{"))) return false;
+    for (struct slice inside = json_inside(object); json_next(&inside, &name, &value);)
+        if (slice_is(value, "null") || is_listed(json_unquote(name, arena), STATE_CHANGES)) return false;
+    return true;
 }
 
-void empty_put_warn_nested(const struct operation *operation, struct argument *argument)
+/* `coordd apply` has compared the settings, and sends the result in a transaction with a condition. */
+void empty_put_check(const struct operation *operation, struct argument *argument, struct slice body)
 {
-    if (!operation->shown || strcmp(operation->method, "PUT") != 0) return;
-    for (size_t i = 0; i < operation->args->field_count; i++) {
-        const struct field *field = &operation->args->fields[i];
-        if (!(argument->setting.given >> i & 1) || !is_setting(field)) continue;
-        /* The fields of the path only name the object. */
-        char placeholder[64];
-        snprintf(placeholder, sizeof placeholder, "{%s}", field->name);
-        if (!strstr(operation->path, placeholder)) return;
-    }
-    argument_warn_of(argument, "op", SLICE("has no settings or rules, so it resets any earlier ones"));
+    if (!operation->shown || strcmp(operation->method, "PUT") != 0 || is_join(operation)) return;
+    if (!gives_only(argument, NO_SETTINGS) || asks_for_defaults(body, argument->setting.arena)) return;
+    if (argument->outer && record_number(operation->args, argument->setting.data, "if_match")) return;
+    argument_doubt(
+        argument, argument->skipped ? "op" : "body", NULL,
+        SLICE("has no settings or rules, so it would reset the stored ones; if you mean that, send {} "
+              "without other fields, and otherwise check the file or use PATCH"));
 }
 
 static bool is_given(const struct argument *argument, struct slice name)
@@ -58,12 +63,28 @@ static bool is_given(const struct argument *argument, struct slice name)
     return argument->setting.given >> (record_field(record, name) - record->fields) & 1;
 }
 
-void empty_task_warn(struct call *call, const struct argument *argument, struct slice body)
+void empty_task_check(const struct operation *operation, struct argument *argument, struct slice body)
 {
-    if (strcmp(call->request.operation->name, "queue.enqueue") != 0 || json_trim(utf8_skip_bom(body)).size ||
+    if (strcmp(operation->name, "queue.enqueue") != 0 || json_trim(utf8_skip_bom(body)).size ||
         is_given(argument, SLICE("payload")) || is_given(argument, SLICE("key")))
         return;
-    call->response.warning = warning_join(&call->arena, SLICE(TASK_WARNING), call->response.warning);
+    argument_doubt(argument, "body", NULL, SLICE("is empty; for a task without a payload, send {}"));
+}
+
+void empty_value_accept(const struct operation *operation, struct argument *argument, struct slice item)
+{
+    if (!(operation->flags & OPERATION_RAW) || operation->kind != OPERATION_COMMAND ||
+        is_given(argument, SLICE("value")) || json_member(item, "value", argument->setting.arena).size)
+        return;
+    CHECK(argument_named(argument, SLICE("value"), SLICE("")));
+    argument_warn_of(argument, "value",
+                     SLICE("missing, so it was read as empty; send an empty string if you mean that"));
+}
+
+void empty_join_warn(struct call *call, const struct argument *argument)
+{
+    if (is_join(call->request.operation) && gives_only(argument, NO_DETAILS))
+        call->response.warning = warning_join(&call->arena, SLICE(JOIN_WARNING), call->response.warning);
 }
 
 /* A join creates a membership even if it replaces a member, so its result has a hidden field for that. */
@@ -88,6 +109,5 @@ static struct slice without(struct slice warnings, struct slice first)
 struct slice call_warning(const struct call *call)
 {
     struct slice warning = call->response.warning;
-    if (call->response.outcome != OUTCOME_CREATED) warning = without(warning, SLICE(TASK_WARNING));
-    return !warning.size || has_replaced(call) ? warning : without(warning, SLICE(WARNING));
+    return !warning.size || has_replaced(call) ? warning : without(warning, SLICE(JOIN_WARNING));
 }

@@ -1,24 +1,23 @@
-/* Warns about a PUT that replaces settings with nothing, as the upload of an empty file does. The request is
- * not rejected, because it is also the way to create an object with the defaults, or to reset one. */
+/* Recognizes the upload of an empty file, which would reset an object's settings or create an empty task. */
 #ifndef COORDD_API_CALL_EMPTY_PUT_H
 #define COORDD_API_CALL_EMPTY_PUT_H
 
 #include "api/call/argument.h"
 #include "api/call/mailbox.h"
 
-/* Sets the warning of a call if it is such a PUT. `path_fields` is argument->setting.given as it was after
- * the path had been read. */
-void empty_put_warn(struct call *call, const struct argument *argument, uint64_t path_fields);
+/* Adds a doubt if the request is a PUT without settings, unless `body` is an object such as {} that asks for the
+ * defaults. `body` is the operation's object if it is part of a transaction or a batch. */
+void empty_put_check(const struct operation *operation, struct argument *argument, struct slice body);
 
-/* Warns about such an operation in a transaction or an on_expire, even if it then creates its object. */
-void empty_put_warn_nested(const struct operation *operation, struct argument *argument);
+/* Adds a doubt if an enqueue has an empty body and neither a payload nor a key. */
+void empty_task_check(const struct operation *operation, struct argument *argument, struct slice body);
 
-/* Warns about an enqueue with a blank body and no payload or key. Programs use such a task as a signal, so it is
- * not rejected. */
-void empty_task_warn(struct call *call, const struct argument *argument, struct slice body);
+/* A library may batch a PUT with an empty body as an item without `value`, so that only gets a warning. */
+void empty_value_accept(const struct operation *operation, struct argument *argument, struct slice item);
 
-/* Returns the warning for the response to a call. It omits that of empty_put_warn if the call has failed or
- * has replaced nothing, because no settings were lost then. */
+/* A process that has crashed may join without details, so that only gets a warning. */
+void empty_join_warn(struct call *call, const struct argument *argument);
+/* Returns the warning for the response to a call. It omits that of empty_join_warn unless a member has lost its details. */
 struct slice call_warning(const struct call *call);
 
 #endif

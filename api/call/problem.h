@@ -2,6 +2,7 @@
 #ifndef COORDD_API_CALL_PROBLEM_H
 #define COORDD_API_CALL_PROBLEM_H
 
+#include "api/call/doubt.h"
 #include "base/buffer.h"
 #include "base/resource_ids.h"
 #include "coord/codec/record.h"
@@ -20,7 +21,8 @@ struct problem {
     uint64_t retry_s;       /* Retry-After, which every 429 and 503 has; by default from `facts`, or else 1 */
     bool has_byte_offset;   /* `byte_offset` is the position of the error in the body. */
     uint64_t byte_offset;
-    struct slice warning; /* about input that was accepted but may be a mistake; printable ASCII */
+    struct slice warning;      /* about input that was accepted but may be a mistake; printable ASCII */
+    struct doubt_chain doubts; /* A parser only collects them; see argument_settle. */
 };
 
 /* Returns both warnings as one. Either may be empty. */

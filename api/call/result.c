@@ -48,6 +48,7 @@ struct problem call_problem(const struct call *call)
 {
     return (struct problem){.outcome = call->response.outcome,
                             .detail = call->response.detail,
+                            .field = call->response.field,
                             .resource = call->response.resource,
                             .shape = call->response.shape,
                             .facts = call->response.result,

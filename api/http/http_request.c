@@ -150,7 +150,6 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
         .problem = problem};
     for (size_t i = 0; i < match->route->part_count; i++)
         if (!argument_text(&argument, match->route->parts[i], match->parts[i])) return false;
-    uint64_t path_fields = argument.setting.given;
     struct query_options options = {0};
     if (query.size && !query_parse(query, operation, &argument, &options)) return false;
     if (!query_seen(head->conditions.if_none_match, head->last_event_id, operation, &argument, &options))
@@ -164,10 +163,12 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
     call->request.since_time_ms = options.since_time_ms;
     call->request.wait_ms = options.wait_ms;
     if (!argument_done(&argument)) return false;
+    empty_put_check(operation, &argument, slice_of_iovec(req->entity));
+    empty_task_check(operation, &argument, slice_of_iovec(req->entity));
+    call->request.doubts = problem->doubts;
     call->response.warning = problem->warning;
-    empty_put_warn(call, &argument, path_fields);
-    empty_task_warn(call, &argument, slice_of_iovec(req->entity));
-    return true;
+    empty_join_warn(call, &argument);
+    return argument_settle(problem);
 }
 
 /* --- operations --- */

@@ -31,7 +31,8 @@ static bool set_wait(struct argument *argument, struct slice value, struct query
     if (!duration_from_text(value, &options->wait_ms) || options->wait_ms > QUERY_WAIT_MAX_MS)
         return argument_refuse(argument, SLICE("wait"),
                                "must be a duration from 0 ms to 600000 ms, such as 30s");
-    argument_warn(argument, "wait", duration_bare_ms(value), QUERY_WAIT_MAX_MS);
+    struct slice doubt = argument_missing_unit(argument->setting.arena, value, QUERY_WAIT_MAX_MS);
+    if (doubt.size) argument_doubt(argument, "wait", NULL, doubt);
     return true;
 }
 

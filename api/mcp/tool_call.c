@@ -49,7 +49,7 @@ static bool read_string(struct slice object, const char *name, struct argument *
     return true;
 }
 
-/* A model that writes 600 means seconds, whereas /v1 would read milliseconds and only warn. */
+/* A model that writes 600 means seconds, and so may one that writes 30000, which /v1 reads as milliseconds. */
 static bool lacks_unit(struct slice value, struct arena *arena)
 {
     struct slice text = value.data[0] == '"' ? json_unquote(value, arena) : value;
@@ -137,7 +137,7 @@ bool tool_read_arguments(struct slice object, struct call *call, struct tool_opt
     if (!read_string(object, ARGUMENT_IDEMPOTENCY_KEY, &argument, &conditions.retry_key) ||
         !read_string(object, ARGUMENT_FENCE, &argument, &conditions.fence) ||
         !conditions_apply(&conditions, operation, &argument, call) || !argument_done(&argument) ||
-        !read_options(object, call, options, problem))
+        !argument_settle(problem) || !read_options(object, call, options, problem))
         return false;
     options->invented_key = conditions.retry_key.size && !handle_is_valid(conditions.retry_key);
     if (options->invented_key && grant_has_undo(operation)) hide_grant(call);

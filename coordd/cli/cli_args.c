@@ -278,7 +278,7 @@ static bool looks_like_seconds(uint64_t number)
 }
 
 /* An option counts as a duration if its placeholder in the help is DURATION or a sample duration. */
-static void warn_about_bare_numbers(const struct cli_args *args)
+static bool check_units(const struct cli_args *args)
 {
     for (size_t i = 0; args->usage->options[i].name; i++) {
         const struct option *option = &args->usage->options[i];
@@ -287,10 +287,12 @@ static void warn_about_bare_numbers(const struct cli_args *args)
         if (strcmp(option->value, "DURATION") != 0 && !duration_from_text(slice_text(option->value), &ms))
             continue;
         unsigned long long number = duration_bare_ms(slice_text(args->values[i]));
-        if (looks_like_seconds(number))
-            cli_message(args, "warning: --%s %s is read as milliseconds; write %llus for seconds, or %llums",
-                        option->name, args->values[i], number, number);
+        if (!looks_like_seconds(number)) continue;
+        cli_message(args, "--%s needs a unit; write %llus for seconds, or %llums for milliseconds",
+                    option->name, number, number);
+        return false;
     }
+    return true;
 }
 
 static void read_environment(struct cli_args *args)
@@ -367,10 +369,7 @@ bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char *
     bool valid = read_all(args, argc, argv);
     read_environment(args);
     inherit_cluster(&args->cluster, argc, argv);
-    if (valid && check_endpoints(args) && check_pipe(args)) {
-        warn_about_bare_numbers(args);
-        return true;
-    }
+    if (valid && check_endpoints(args) && check_pipe(args) && check_units(args)) return true;
     show_usage(usage, stderr);
     return false;
 }

@@ -19,7 +19,7 @@ def test_a_year_field_is_named_as_the_cause(client, cron, words):
     assert status == 400 and words in problem["detail"]
 
 
-@pytest.mark.parametrize("cron,warns", [
+@pytest.mark.parametrize("cron,is_ambiguous", [
     ("0 0 9 ? * 2-6", True),
     ("15 10 ? * 2", True),
     ("0 9 * * 6L", True),
@@ -32,10 +32,9 @@ def test_a_year_field_is_named_as_the_cause(client, cron, words):
     ("@weekly", False),
     ("0 0 9 ? * 2-6 *", False),
 ])
-def test_weekday_numbers_in_quartz_syntax_cause_a_warning(client, cron, warns):
-    status, headers, body = put(client, cron)
-    assert status in (200, 201)
-    assert ("Quartz" in body.get("warning", "")) == ("Coord-Warning" in headers) == warns
+def test_weekday_numbers_in_quartz_syntax_are_rejected(client, cron, is_ambiguous):
+    status, _, body = put(client, cron)
+    assert (status == 400 and "mon-fri" in body["detail"]) if is_ambiguous else status in (200, 201)
 
 
 def test_whole_steps_and_years_are_accepted(client):

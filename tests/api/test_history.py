@@ -27,8 +27,9 @@ def test_settings(own_node):
     assert node.request("PUT", HISTORY + "?max_bytes=1000")[2]["field"] == "max_bytes"
     assert node.request("PUT", HISTORY, {"keep": "1h"})[2]["keep_ms"] == 3_600_000
     assert node.request("PUT", HISTORY, node.request("GET", HISTORY)[2])[2]["keep_ms"] == 3_600_000
-    reset = node.request("PUT", HISTORY)[2]
-    assert (reset["keep_ms"], reset["max_bytes"]) == (900_000, 4096 * MIB) and "reset" in reset["warning"]
+    assert node.request("PUT", HISTORY)[0] == 400
+    reset = node.request("PUT", HISTORY, {})[2]
+    assert (reset["keep_ms"], reset["max_bytes"]) == (900_000, 4096 * MIB) and node.request("PUT", HISTORY)[0] == 200
 
 
 def test_a_revision_lasts_until_the_size_is_exceeded_and_a_quiet_poll_lasts_longer(own_node):

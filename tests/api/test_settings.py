@@ -97,8 +97,8 @@ def test_a_queue_is_paused_and_drained_as_the_document_says(client, name):
 
 def test_an_answer_with_a_warning_can_be_put(client, name):
     path = f"/v1/queues/{name}"
-    shown = ask(client, "PUT", f"{path}?aging=5000", status=201)
-    assert "5000 ms" in shown["warning"]
+    shown = ask(client, "PUT", path, ask(client, "PUT", f"{path}?aging=5s", status=201))
+    assert "not checked" in shown["warning"]
     again = ask(client, "PUT", path, shown)
     assert settings(again) == {name: value for name, value in settings(shown).items() if name != "warning"}
     assert ask(client, "PUT", path, {"warning": "x"}, status=400)["field"] == "warning"

@@ -1,4 +1,6 @@
-"""An empty or outdated upload never replaces rules or settings without a warning, and if_match rejects an outdated one."""
+"""An empty upload resets no rules or settings. An outdated one gets a warning, and if_match rejects it."""
+
+from urllib.parse import urlencode
 
 import pytest
 
@@ -52,29 +54,56 @@ def test_every_put_is_covered(puts):
     assert set(puts) == set(BODIES) | OTHERS
 
 
-@pytest.mark.parametrize("body", [b"", b"\n", b"{}", b"null", "nulls"])
-def test_an_empty_upload_is_rejected_or_gets_a_warning(upload, body):
+@pytest.mark.parametrize("body", [b"", b"\n", b"null", "nulls"])
+def test_an_empty_upload_is_rejected(upload, body):
     before = upload.read()
-    status, warning = upload.send(dict.fromkeys(upload.body) if body == "nulls" else body)
-    if status == 200:
-        assert "no settings or rules" in warning
-    else:
-        assert status in (400, 422) and not warning and upload.read()["revision"] == before["revision"]
+    assert upload.send(dict.fromkeys(upload.body) if body == "nulls" else body) in ((400, ""), (422, ""))
+    assert upload.read()["revision"] == before["revision"]
 
 
-@pytest.mark.parametrize("kind, query", [("queues", "paused=true"), ("queues", "draining=true"), ("breakers", "turn=open")])
-def test_a_put_that_only_changes_the_state_gets_a_warning(client, name, kind, query):
-    client.request("PUT", f"/v1/{kind}/{name}")
-    assert "no settings or rules" in client.request("PUT", f"/v1/{kind}/{name}?{query}")[2]["warning"]
-    assert "warning" not in client.request("PATCH", f"/v1/{kind}/{name}?{query}")[2]
+@pytest.mark.parametrize("upload", ["queue.put", "group.put", "breaker.put", "policy.put"], indirect=True)
+def test_an_empty_object_resets_the_settings_and_an_empty_upload_then_changes_nothing(upload):
+    assert [upload.send(body) for body in (b"", b" {}\n", b"")] == [(400, ""), (200, ""), (200, "")]
 
 
-@pytest.mark.parametrize("kind", ["queues", "groups"])
-def test_creating_with_the_defaults_is_no_mistake_but_losing_the_config_is(client, name, kind):
+@pytest.mark.parametrize("setting", [{"group_order": "turns"}, {"retain_max": 10000}])
+def test_a_setting_that_looks_like_its_default_is_kept_too(client, name, setting):
+    assert [client.request("PUT", f"/v1/queues/{name}", body)[0] for body in (setting, b"")] == [201, 400]
+
+
+@pytest.mark.parametrize("kind, setting, state", [("queues", "rate", {"paused": "true"}), ("queues", "rate", {"draining": "true"}),
+                                                  ("breakers", "percent", {"turn": "open"})])
+def test_a_put_that_only_changes_the_state_is_rejected(client, name, kind, setting, state):
+    path, query = f"/v1/{kind}/{name}", urlencode(state)
+    client.request("PUT", path, {setting: 7})
+    for refusal in client.request("PUT", f"{path}?{query}"), client.request("PUT", path, state):
+        assert refusal[0] == 400 and "send {}" in refusal[2]["detail"]
+    assert client.request("PATCH", f"{path}?{query}")[0] == client.request("PUT", f"{path}?{query}", {})[0] == 200
+
+
+@pytest.mark.parametrize("kind, setting", [("queues", "rate"), ("groups", "rise")])
+def test_creating_with_the_defaults_is_no_mistake_but_losing_the_config_is(client, name, kind, setting):
     status, headers, created = client.request("PUT", f"/v1/{kind}/{name}")
     assert status == 201 and "warning" not in created and "coord-warning" not in headers
-    emptied = created | {"config": None, "if_match": created["revision"]}
-    assert "no settings or rules" in client.request("PUT", f"/v1/{kind}/{name}", emptied)[2]["warning"]
+    changed = client.request("PATCH", f"/v1/{kind}/{name}", {setting: 7})[2]
+    emptied = changed | {"config": None, "if_match": changed["revision"]}
+    assert "no settings or rules" in client.request("PUT", f"/v1/{kind}/{name}", emptied)[2]["detail"]
+
+
+@pytest.mark.parametrize("kind, stored, declared", [
+    ("queues", {"timeout": "600ms"}, {"timeout": 600}),
+    ("groups", {"ttl": "3600ms"}, {"ttl": 3600}),
+    ("breakers", {"window": "5s"}, {"window": 5000}),
+    ("schedules", {"queue": "q", "every": "1h", "start": "1970-01-01T00:00:05Z"}, {"queue": "q", "every": "1h", "start": 5000})])
+def test_a_doubtful_setting_can_only_be_declared_unchanged(client, name, kind, stored, declared):
+    path, field = f"/v1/{kind}/{name}", list(declared)[-1]
+    assert client.request("PUT", path, declared)[2]["field"] == field
+    assert client.request("PUT", path, stored)[0] in (200, 201)
+    operation = {"op": f"{kind[:-1]}.put", "name" if kind == "breakers" else kind[:-1]: name}
+    for value, status in (declared[field], 200), (declared[field] + 1, 400):
+        body = declared | {field: value}
+        assert client.request("PUT", path, body)[0] == client.request("PATCH", path, {field: value})[0] == status
+        assert client.request("POST", "/v1/txn", {"then": [operation | body]})[0] == status
 
 
 def test_a_policy_can_be_emptied_on_purpose(client, name):
@@ -84,7 +113,7 @@ def test_a_policy_can_be_emptied_on_purpose(client, name):
 
 def test_a_member_that_updates_itself_with_nothing_gets_a_warning(client, name):
     token = client.request("PUT", f"/v1/groups/{name}/members/m?address=a:1&ttl=10m")[2]["token"]
-    assert "no settings or rules" in client.request("PUT", f"/v1/groups/{name}/members/m?token={token}")[2]["warning"]
+    assert "has lost its address" in client.request("PUT", f"/v1/groups/{name}/members/m?token={token}")[2]["warning"]
 
 
 @pytest.mark.parametrize("query", ["", "?ttl=10m", "?initial_health=fail"])
@@ -95,15 +124,12 @@ def test_an_empty_join_gets_a_warning_if_the_member_loses_details(client, name, 
     assert [member.send(body, query) for body in (b"", b"", details)] == [(201, "")] * 3
     for _ in range(2):
         status, warning = member.send(b"", query, headers={"Idempotency-Key": name})
-        assert status == 201 and "no settings or rules" in warning
+        assert status == 201 and "has lost its address" in warning
 
 
-def test_the_warnings_of_an_upload_do_not_displace_each_other(client, name):
-    member = Upload(client, f"/v1/groups/{name}/members/m", {"put": {"parameters": []}}, (None, None))
-    assert member.send(b"", "?ttl=3600")[1].startswith("ttl: 3600 was read as")
-    member.send({"address": "a:1", "ttl": "10m"})
-    warning = member.send(b"", "?ttl=3600")[1]
-    assert "no settings or rules" in warning and "3600 was read as" in warning
+def test_a_member_is_no_stored_setting(client, name):
+    path = f"/v1/groups/{name}/members/m"
+    assert [client.request("PUT", f"{path}?ttl={ttl}")[0] for ttl in ("9000ms", "9000")] == [201, 400]
 
 
 def test_an_outdated_member_is_applied_with_a_warning(client, name):
@@ -115,7 +141,7 @@ def test_an_outdated_member_is_applied_with_a_warning(client, name):
     assert client.request("GET", path)[2]["address"] == "a:1"
     nested = outdated | {"op": "group.join", "group": name}
     assert client.request("POST", "/v1/txn", {"then": [nested]})[2]["warning"].startswith("then[0].token: ")
-    assert "no settings or rules" in client.request("PUT", path, {"token": token, "ttl": "10m"})[2]["warning"]
+    assert "has lost its address" in client.request("PUT", path, {"token": token, "ttl": "10m"})[2]["warning"]
 
 
 @pytest.mark.parametrize("kind", ["counters", "latches", "auth/issuers"])
@@ -157,14 +183,19 @@ def test_if_match_does_not_bring_back_what_was_deleted(upload):
     assert upload.send(outdated, f"?if_match={outdated['revision']}") == (412, "")
 
 
-def test_an_empty_upload_in_a_transaction_gets_a_warning(client, name):
-    for operation in ({"op": "policy.put", "name": name, "rules": None}, {"op": "queue.put", "queue": name}):
-        assert "no settings or rules" in client.request("POST", "/v1/txn", {"then": [operation]})[2]["warning"]
-    on_purpose = {"op": "policy.put", "name": name, "rules": []}
-    assert "warning" not in client.request("POST", "/v1/txn", {"then": [on_purpose]})[2]
+@pytest.mark.parametrize("route", ["txn", "batch"])
+def test_an_empty_upload_among_other_operations_is_rejected(client, name, route):
+    def send(**fields):
+        operations = [{"op": "policy.put", "name": name, **fields}]
+        status, _, response = client.request("POST", f"/v1/{route}", {"then" if route == "txn" else "requests": operations})
+        return status if route == "txn" else response["responses"][0]["status"]
+
+    for on_purpose in {}, {"rules": []}:
+        assert [send(**BODIES["policy.put"][0]), send(rules=None), send(**on_purpose)] == [200, 400, 200]
+        assert client.request("GET", f"/v1/auth/policies/{name}")[2]["rules"] == []
 
 
-def test_an_empty_task_file_causes_a_warning(client, name):
-    for query, body, warns in (("", b"", True), ("?priority=1", b"\n", True), ("", b"{}", False), ("?payload=1", b"", False)):
-        status, _, task = client.request("POST", f"/v1/queues/{name}/tasks{query}", body)
-        assert (status, "body was empty" in task.get("warning", "")) == (201, warns)
+def test_an_empty_task_file_is_rejected(client, name):
+    for query, body, status in (("", b"", 400), ("?priority=1", b"\n", 400), ("", b"{}", 201), ("?payload=1", b"", 201)):
+        assert client.request("POST", f"/v1/queues/{name}/tasks{query}", body)[0] == status
+    assert client.request("GET", f"/v1/queues/{name}")[2]["ready"] == 2

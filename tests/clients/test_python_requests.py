@@ -34,8 +34,9 @@ def no_earlier_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_warning_is_logged_once_and_stays_in_the_result(c: Any, caplog: pytest.LogCaptureFixture) -> None:
-    results = [c.call("schedule.put", {"schedule": "s", "queue": "q", "cron": "0 0 9 ? * 2-6"}) for _ in range(2)]
-    assert "Quartz" in results[1]["warning"] and caplog.messages == [f"schedule.put: {results[1]['warning']}"]
+    saved = c.call("queue.put", {"queue": "saved"})
+    results = [c.call("queue.put", {"queue": "saved", "config": {}, "revision": saved["revision"]}) for _ in range(2)]
+    assert "not checked" in results[1]["warning"] and caplog.messages == [f"queue.put: {results[1]['warning']}"]
 
 
 def test_a_task_without_a_payload_causes_no_warning(c: Any, caplog: pytest.LogCaptureFixture) -> None:
@@ -45,13 +46,13 @@ def test_a_task_without_a_payload_causes_no_warning(c: Any, caplog: pytest.LogCa
 def test_the_warnings_of_batches_are_logged(node: Node, caplog: pytest.LogCaptureFixture) -> None:
     async def main() -> None:
         async with coordd.aio.Client(relay.url) as client:
-            await asyncio.gather(*(client.call("kv.put", {"key": "k", "value": "", "ttl": "86400" if last else "1h"})
+            await asyncio.gather(*(client.call("kv.put", {"key": "last"} if last else {"key": "k", "value": ""})
                                    for last in [False] * 9 + [True]))
 
     with Relay(node.port) as relay:
         asyncio.run(main())
-    assert b"86400" in relay.matching("/batch")[-1].body
-    assert len(caplog.messages) == 1 and caplog.messages[0].startswith("kv.put: ttl: 86400")
+    assert b"last" in relay.matching("/batch")[-1].body
+    assert len(caplog.messages) == 1 and caplog.messages[0].startswith("kv.put: value: missing")
 
 
 def test_the_warning_of_a_stream_is_logged(node: Node, caplog: pytest.LogCaptureFixture) -> None:

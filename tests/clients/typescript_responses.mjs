@@ -104,12 +104,13 @@ it("reads the keepalives that arrived while the event loop was blocked", async (
 
 it("logs a node's warning once, and also returns it", async (t) => {
   const { c, warnings } = connect(t);
-  const put = () => c.call("schedule.put", { schedule: "weekdays", queue: "q", cron: "0 0 9 ? * 2-6" });
+  const { revision } = await c.call("queue.put", { queue: "saved" });
+  const put = () => c.call("queue.put", { queue: "saved", config: {}, revision });
   const { warning } = await put();
   await put();
   await c.enqueue("q"); // A task needs no payload.
-  assert.match(warning, /Quartz/);
-  assert.deepEqual(warnings, [`schedule.put: ${warning}`]);
+  assert.match(warning, /not checked/);
+  assert.deepEqual(warnings, [`queue.put: ${warning}`]);
 });
 
 it("logs the warnings of errors and of a batch's items", async (t) => {

@@ -48,10 +48,10 @@ def test_repeated_lists_are_added_up_without_a_limit(node, client):
     assert ended(client("put", "k", "v", "--endpoints", "http://127.0.0.1:1"))[0] == 3, "an option replaces its variable"
 
 
-def test_probable_mistakes_get_a_warning(client):
-    for ttl, warned in ("3600", True), ("86400", True), ("2592000", True), ("30000", False), ("86400ms", False):
+def test_probable_mistakes_are_rejected(client):
+    for ttl, rejected in ("3600", True), ("86400", True), ("2592000", True), ("30000", False), ("86400ms", False):
         code, _, error = ended(client("put", "k", "v", "--ttl", ttl))
-        assert ("is read as milliseconds" in error) == warned, (ttl, error)
+        assert (code, f"write {ttl}s for seconds" in error) == (2 * rejected, rejected), (ttl, error)
     assert "milliseconds" in ended(client("once", "job", "--window", "86400", "--", "true"))[2]
     assert "write 30s" in ended(client("call", "kv.get", "k", "since=1", "wait=30"))[2]
     assert "options start with --" in ended(client("list", "-l"))[2]

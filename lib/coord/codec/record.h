@@ -66,8 +66,7 @@ extern const char *const false_or_true[];
 #define FIELD_SIGNED_MAX (((int64_t)1 << 53) - 1)
 #define FIELD_SIGNED_MIN (-FIELD_SIGNED_MAX)
 #define FIELD_BOOL_WANTED "must be true or false"
-#define FIELD_DURATION_WANTED                                                                                \
-    "must be a duration such as 30s, 1500ms, 1m30s, 2h, 7d, PT30S, or a whole number of milliseconds"
+#define FIELD_DURATION_WANTED "must be a duration such as 30s, 1500ms, 1m30s, 2h, 7d or PT30S"
 #define FIELD_TIME_WANTED                                                                                    \
     "must be a time with Z or an offset, such as 2026-12-24T08:00:00Z or 2026-12-24T08:00:00+01:00, or a "   \
     "Unix time"
@@ -93,7 +92,7 @@ enum field_flag {
      * nonzero. The check is skipped if the request has a CHOICE with this flag, which then selects the
      * field that applies. */
     FIELD_AGREES = 256,
-    /* The field is optional, but omitting it is probably a mistake, so the response gets a warning. */
+    /* A client must send the field, even if it is empty, unless it sets `ignore_value`. */
     FIELD_EXPECTED = 16384,
     /* BYTES in a result, with FIELD_NULL: the output is null exactly if the record's last field, a hidden
      * BOOL, is true. An empty value is output as "". */

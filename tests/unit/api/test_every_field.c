@@ -104,7 +104,7 @@ static void check_duration(const struct record *record, const struct field *fiel
     struct reading reading = read_duration(record, field, ms);
     if (!reading.accepted) fail_msg("%s: %.*s", record->name, SLICE_ARGS(reading.problem.detail));
     assert_memory_equal(reading.value, &ms, sizeof ms);
-    assert_int_equal(reading.problem.warning.size, 0);
+    assert_null(reading.problem.doubts.first);
     if (field->min) assert_false(read_duration(record, field, field->min - 1).accepted);
     if (!field->max) return;
     reading = read_duration(record, field, max + 1);
@@ -117,9 +117,12 @@ static void durations_are_read_exactly_or_rejected(void **unused)
     assert_true(check_fields(FIELD_DURATION, check_duration) > 60);
 }
 
-static bool warns(const struct record *record, const struct field *field, ull number)
+static bool needs_unit(const struct record *record, const struct field *field, ull number)
 {
-    return read_field(record, field, arena_printf(&arena, "%llu", number), draw(2)).problem.warning.size;
+    struct problem problem = read_field(record, field, arena_printf(&arena, "%llu", number), draw(2)).problem;
+    argument_settle(&problem);
+    return problem.detail.size &&
+           memmem(problem.detail.data, problem.detail.size, "needs a unit", strlen("needs a unit"));
 }
 
 static void check_bare_number(const struct record *record, const struct field *field)
@@ -130,13 +133,13 @@ static void check_bare_number(const struct record *record, const struct field *f
                                 HOUR,        12 * HOUR,   DAY,         30 * DAY};
     bool long_times = !field->max || field->max >= HOUR;
     ull seconds = in_seconds[draw(sizeof in_seconds / sizeof *in_seconds)] / SECOND;
-    assert_true(warns(record, field, 1 + draw(9999)));
-    if (warns(record, field, seconds) != long_times)
+    assert_true(needs_unit(record, field, 1 + draw(9999)));
+    if (needs_unit(record, field, seconds) != long_times)
         fail_msg("%s.%s=%llu", record->name, field->name, seconds);
-    assert_false(warns(record, field, in_ms[draw(sizeof in_ms / sizeof *in_ms)]));
+    assert_false(needs_unit(record, field, in_ms[draw(sizeof in_ms / sizeof *in_ms)]));
 }
 
-static void seconds_without_a_unit_get_a_warning(void **unused)
+static void seconds_without_a_unit_are_rejected(void **unused)
 {
     (void)unused;
     assert_true(check_fields(FIELD_DURATION, check_bare_number) > 60);
@@ -188,7 +191,7 @@ static void a_list_as_text_equals_the_json_array(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(durations_are_read_exactly_or_rejected),
-                                       cmocka_unit_test(seconds_without_a_unit_get_a_warning),
+                                       cmocka_unit_test(seconds_without_a_unit_are_rejected),
                                        cmocka_unit_test(a_list_as_text_equals_the_json_array)};
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     arena_free(&arena);

@@ -104,7 +104,7 @@ static void whole_steps_and_years_need_level_10(void **state)
     for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
         struct cron cron = parsed(same[i][0]), expected = parsed(same[i][1]);
         assert_true(cron.newest && !expected.newest);
-        assert_null(cron_warning(slice_text(same[i][0])));
+        assert_null(cron_ambiguity(slice_text(same[i][0])));
         for (int64_t at = 1800000000, k = 0; k < 400; k++) {
             int64_t next = cron_next(&expected, &zone, at);
             if (cron_next(&cron, &zone, at) != next) fail_msg("%s after %lld", same[i][0], (long long)at);

@@ -5,6 +5,7 @@
 #include "coord/access/access.h"
 #include "coord/primitive/group/rows/heartbeats.h"
 #include "coordd/node/context.h"
+#include "coordd/node/request/doubts.h"
 #include "coordd/node/request/reads/question_leases.h"
 #include "coordd/peers/peers.h"
 #include "coordd/watch/watch.h"
@@ -42,7 +43,8 @@ static void fail(struct node *node, struct question *question, struct question_f
 static bool serve_check(struct node *node, struct question *question)
 {
     struct call *call = question->call;
-    if (jwt_callers_retry(node, call) || authorize_reject(node, call)) return true;
+    if (jwt_callers_retry(node, call) || authorize_reject(node, call) || doubts_reject(node, call))
+        return true;
     call->work.needs_fresh_check = false;
     call->work.admitted = true;
     node_run_again(node);
