@@ -70,7 +70,7 @@ BODIES = [
     ({"": 1}, '""'),
     ({"name": "other"}, "name"),
     ({"ttl": "3 y"}, "ttl"),
-    ({"ttl": 499}, "ttl"),
+    ({"ttl": "499ms"}, "ttl"),
     ({"ttl": 3000.5}, "ttl"),
     ({"ttl": -1}, "ttl"),
     ({"ttl": True}, "ttl"),
@@ -136,7 +136,7 @@ def test_a_required_field_is_missed_by_name(client, name):
 
 
 @pytest.mark.parametrize("given,ms", [("30s", 30000), ("1500ms", 1500), ("2m", 120000), ("1h", 3600000), ("24h", 86400000),
-                                      ("1d", 86400000), ("2500", 2500), ("500ms", 500)])
+                                      ("1d", 86400000), ("25000", 25000), ("500ms", 500)])
 def test_durations_in_all_forms(client, name, given, ms):
     grants = [client.request("POST", f"/v1/locks/{name}/acquire?ttl={given}"),
               client.request("POST", f"/v1/locks/{name}-2/acquire", {"ttl": given})]

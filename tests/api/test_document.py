@@ -8,7 +8,7 @@ from urllib.parse import quote, urlencode
 
 import pytest
 
-from tests.support.document import SYNTAX, Api, Maker, check, of_operation, resolve, situation, without_waiting
+from tests.support.document import SYNTAX, Api, Maker, check, of_operation, resolve, situation, unambiguous, without_waiting
 
 
 @pytest.fixture(scope="module")
@@ -141,7 +141,7 @@ def test_every_operation_with_any_arguments(own_node, api, name, turns):
         for seed in range(turns):
             for operation in sorted(api.paths):
                 known = situation(client, f"{name}-{seed}-{operation}", operation)
-                known = of_operation(known, operation) | {"wait": 20}
+                known = of_operation(known, operation) | {"wait": "20ms"}
                 if operation.startswith("cluster."):
                     known["name"] = "n9"  # not this node itself
                 maker = Maker(api.document, f"{seed}/{operation}", known)
@@ -150,7 +150,7 @@ def test_every_operation_with_any_arguments(own_node, api, name, turns):
                 arguments = {key: maker.value(schema, key) for key, schema in api.arguments(operation).items()
                              if key in wanted or maker.random.random() < 0.4}
                 if operation == "group.wait":
-                    arguments["wait"] = 20  # waits unless it is told not to
+                    arguments["wait"] = "20ms"  # waits unless it is told not to
                 without_waiting(arguments, 20)
                 if method == "PUT" and operation == "kv.put":
                     arguments.pop("value", None)  # the body is
@@ -177,7 +177,7 @@ def wrong_values(api, schema):
     integers = [choice for choice in choices if choice.get("type") in ("integer", "number")]
     for value in [choice[limit] + step for choice in integers for limit, step in (("minimum", -1), ("maximum", 1))]:
         if not any(choice["minimum"] <= value <= choice["maximum"] for choice in integers):
-            yield value
+            yield unambiguous(schema, value)
     for choice in choices:
         if "maxLength" in choice and "oneOf" not in schema:
             yield "x" * (choice["maxLength"] + 1)

@@ -117,7 +117,7 @@ def call_with_largest(client, api, operation, seed):
     arguments = {key: maker.value(schema, key) for key, schema in api.arguments(operation).items()
                  if key in wanted or maker.random.random() < 0.4}
     if operation == "group.wait":
-        arguments["wait"] = 1  # It waits by default.
+        arguments["wait"] = "1ms"  # It waits by default.
     without_waiting(arguments, 1)
     if operation == "kv.put":
         arguments.pop("value", None)  # The body is the value.

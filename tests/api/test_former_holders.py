@@ -45,8 +45,8 @@ def test_a_retried_join_waits_for_nothing(client: Client, name: str) -> None:
 @pytest.mark.parametrize("kind", ["task", "member", "shard", "once"])
 def test_each_grant_is_a_fence_for_those_with_a_right_on_it(guarded: Node, kind: str) -> None:
     """The names have the largest size, and contain slashes."""
-    def admin(method: str, path: str) -> Any:
-        status, _, response = ask(guarded, ADMIN, method, "/v1/" + path)
+    def admin(method: str, path: str, body: Any = None) -> Any:
+        status, _, response = ask(guarded, ADMIN, method, "/v1/" + path, body)
         assert status < 300, response
         return response
 
@@ -56,7 +56,7 @@ def test_each_grant_is_a_fence_for_those_with_a_right_on_it(guarded: Node, kind:
 
     name, member = "a%2F" + "b" * 253, "m" * 128
     if kind == "task":
-        parent, fence = "queues", f"{name}/{admin('POST', f'queues/{name}/tasks')['id']}"
+        parent, fence = "queues", f"{name}/{admin('POST', f'queues/{name}/tasks', {})['id']}"
         grant = admin("POST", f"queues/{name}/claim?ttl=1h")
     elif kind == "once":
         parent, fence, grant = "once", name, admin("POST", f"once/{name}/begin?ttl=1h")

@@ -29,7 +29,7 @@ def test_a_backoff_factor_may_be_a_fraction(client):
     assert client.request("PUT", queue, shown)[2]["config"]["backoff_factor"] == 1.5
     journal = client.request("GET", "/v1/events?limit=1000")[2]["events"]
     assert {event["arguments"]["backoff_factor"] for event in journal if event["path"] == "/queues/fraction"} == {1.5}
-    task = f"{queue}/tasks/" + client.request("POST", f"{queue}/tasks")[2]["id"]
+    task = f"{queue}/tasks/" + client.request("POST", f"{queue}/tasks", {})[2]["id"]
     for minutes in (60, 90, 135):
         token = client.request("POST", f"{queue}/claim")[2]["token"]
         client.request("POST", f"{task}/fail?token={token}")

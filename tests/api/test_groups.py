@@ -17,7 +17,7 @@ def g():
 
 
 def put(client, g, query=""):
-    status, _, made = client.request("PUT", f"{g}?{query}")
+    status, _, made = client.request("PUT", f"{g}?{query}", None if query else {})
     assert status in (200, 201), made
     return made
 

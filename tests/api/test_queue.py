@@ -50,7 +50,7 @@ def test_ids_are_of_the_whole_cluster(client, q):
 def test_the_states_that_a_task_begins_in(client, q):
     ready = enqueue(client, q)
     for task, state in (({"delay": "1h"}, "scheduled"), ({"not_before": int(time.time() * 1000) + 3600_000}, "scheduled"),
-                        ({"after": [ready]}, "blocked"), ({"not_before": 1}, "ready")):
+                        ({"after": [ready]}, "blocked"), ({"not_before": 1_000_000_000}, "ready")):
         assert client.request("POST", f"{q}/tasks", task)[2]["state"] == state, task
 
 
@@ -296,7 +296,7 @@ def test_a_task_is_done_together_with_its_effect(client, q):
     status, _, answer = client.request("POST", "/v1/txn", {"then": right})
     assert status == 200 and [each["status"] for each in answer["results"]] == [201, 200, 201, 200]
     assert answer["results"][3]["result"]["tasks"][0]["payload"] == 1
-    for waits in ({"op": "queue.claim", "queue": name, "wait": 5}, {"op": "queue.next", "queue": name, "claim": {"wait": 5}}):
+    for waits in ({"op": "queue.claim", "queue": name, "wait": "5ms"}, {"op": "queue.next", "queue": name, "claim": {"wait": "5ms"}}):
         status, _, answer = client.request("POST", "/v1/txn", {"then": [waits]})
         assert (status, answer["code"]) == (422, "senseless") and "not allowed in a transaction" in answer["detail"], waits
 
@@ -347,7 +347,7 @@ def test_a_claim_on_several_queues(client, q):
         assert client.request("POST", "/v1/claims", {"queues": queues})[0] == status, queues
     claimed = client.request("POST", f"/v1/claims?queues={name}-empty,{name}&order=strict&max=2")[2]
     assert claimed["queue"] == name and [(task["queue"], task["id"]) for task in claimed["tasks"]] == [(name, made)]
-    assert client.request("POST", "/v1/claims", {"queues": [name, f"{name}-empty"], "wait": 1})[2]["tasks"] == []
+    assert client.request("POST", "/v1/claims", {"queues": [name, f"{name}-empty"], "wait": "1ms"})[2]["tasks"] == []
 
 
 def test_the_metric_counts_a_claim_on_several_queues(own_node):

@@ -102,8 +102,8 @@ def test_sizes(client, q):
 
 
 def test_settings_out_of_range_are_named(client, q):
-    for query, field in (("lease=499", "lease"), ("lease=25h", "lease"), ("max_attempts=0", "max_attempts"), ("max_losses=1001", "max_losses"),
-                         ("backoff_factor=11", "backoff_factor"), ("backoff_jitter=101", "backoff_jitter"), ("rate_per=999", "rate_per"),
+    for query, field in (("lease=499ms", "lease"), ("lease=25h", "lease"), ("max_attempts=0", "max_attempts"), ("max_losses=1001", "max_losses"),
+                         ("backoff_factor=11", "backoff_factor"), ("backoff_jitter=101", "backoff_jitter"), ("rate_per=999ms", "rate_per"),
                          ("rate_burst=0", "rate_burst"), ("max_len=0", "max_len"), ("aging=25h", "aging"), ("group_on_fail=stop", "group_on_fail"),
                          ("dedup=yes", "dedup"), ("retain_max=0", "retain_max"), ("concurrency=-1", "concurrency"), ("speed=1", "speed")):
         assert refused(client, "PUT", f"{q}?{query}", 400, "bad_field")["field"] == field
@@ -123,7 +123,7 @@ def test_fields_of_next_are_named(client, q):
 def test_fields_that_contradict_each_other(client, q):
     made = enqueue(client, q)
     for method, path, body in (
-            ("POST", "/tasks", {"delay": "1s", "not_before": 1}), ("POST", "/tasks", {"delay": "2h", "deadline": "1h"}),
+            ("POST", "/tasks", {"delay": "1s", "not_before": 1_000_000_000}), ("POST", "/tasks", {"delay": "2h", "deadline": "1h"}),
             ("POST", "/tasks", {"dedup": "live"}), ("POST", "/tasks", {"duplicate": "reject"}),
             ("POST", "/tasks", {"key": "k", "dedup": "off", "duplicate": "reject"}), ("POST", "/tasks", {"not_before": 253402300799999}),
             ("POST", "/tasks", [{}, {"duplicate": "reject"}]),

@@ -48,7 +48,7 @@ def test_an_enqueue_is_an_id(client, q):
 
 
 def test_a_task_is_its_state_and_result(client, q):
-    made = plain(client, "POST", f"{q}/tasks")[1].strip()
+    made = plain(client, "POST", f"{q}/tasks", {})[1].strip()
     assert plain(client, "GET", f"{q}/tasks/{made}")[1] == "ready -\n"
     _, token, _ = plain(client, "POST", f"{q}/claim")[1].split()
     assert re.fullmatch(r"\d+ false\n", plain(client, "POST", f"{q}/tasks/{made}/extend?token={token}")[1])

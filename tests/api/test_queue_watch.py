@@ -40,7 +40,7 @@ def test_the_life_of_a_task_is_told(client, q, watch):
     stream.head()  # it has begun
     made = post(client, f"{q}/tasks", {"payload": 1, "key": "k", "group": "g"})["id"]
     token = post(client, f"{q}/claim?worker=w")["tasks"][0]["token"]
-    post(client, f"{q}/tasks/{made}/fail?token={token}&retry_after=1&error=oops")
+    post(client, f"{q}/tasks/{made}/fail?token={token}&retry_after=1ms&error=oops")
     ready, claimed, failed = stream.events(3)
     assert [e["type"] for e in (ready, claimed, failed)] == ["ready", "claimed", "scheduled"]
     for event in (ready, claimed, failed):
@@ -85,8 +85,8 @@ def test_every_view_has_the_whole_traceback(client, q, watch):
     assert len(error.encode()) == 16384
     stream = watch(f"/v1/watch?prefix={q.removeprefix('/v1')}/tasks/")
     stream.head()
-    made = post(client, f"{q}/tasks")["id"]
-    post(client, f"{q}/next", {"failed": [{"id": made, "token": post(client, f"{q}/claim")["token"], "error": error, "retry_after": 1}]})
+    made = post(client, f"{q}/tasks", {})["id"]
+    post(client, f"{q}/next", {"failed": [{"id": made, "token": post(client, f"{q}/claim")["token"], "error": error, "retry_after": "1ms"}]})
     task = client.request("GET", f"{q}/tasks/{made}")[2]
     page = client.request("GET", f"{q}/tasks?search=keyerror&by_error=true")[2]
     views = [task, *task["history"], *page["tasks"], *page["errors"], stream.events(3)[2]["data"],

@@ -127,7 +127,7 @@ def test_transactions_are_done_once(client, name, retry):
     again = keyed(client, retry, "/v1/txn", body)
     assert replayed(again) and again[2]["revision"] == first[2]["revision"]
     assert [r["code"] for r in again[2]["results"]] == ["created", "created", "ok"]
-    refused = {"then": [{"op": "kv.put", "key": name, "if_match": 1}]}
+    refused = {"then": [{"op": "kv.put", "key": name, "value": "", "if_match": 1}]}
     for _ in range(2):  # a refusal changed nothing: it is tried anew
         answer = keyed(client, retry + "2", "/v1/txn", refused)
         assert problem(answer, 409, "txn_refused")["position"] == 0 and not replayed(answer)

@@ -144,7 +144,7 @@ def test_400_wrong_types_in_json(client, name, body, field):
     ("queue=q", "one of cron and every"),
     ("queue=q&cron=@daily&every=1h", "one of cron and every"),
     ("queue=q&every=1h&jitter=1h", "jitter must be less than every"),
-    ("queue=q&every=1h&start=2000&end=1000", "end is before start"),
+    ("queue=q&every=1h&start=2000000000&end=1000000000", "end is before start"),
 ])
 def test_422_no_sense(client, name, query, says):
     assert says in problem(client.request("PUT", f"/v1/schedules/{name}?{query}"), 422, "senseless")["detail"]

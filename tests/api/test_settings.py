@@ -57,7 +57,7 @@ def test_only_while_the_settings_are_those_that_were_read(client, kind):
     path, change, default = kind
     tag = client.request("GET", path)[1]["ETag"]
     if "queues" in path:  # work does not count
-        client.request("POST", f"{path}/tasks")
+        ask(client, "POST", f"{path}/tasks", {}, status=201)
     ask(client, "PATCH", path, change, {"If-Match": tag})
     for method in "PATCH", "PUT":
         body = default if method == "PATCH" else ask(client, "GET", path)
@@ -128,6 +128,8 @@ def another(schema, now):
     """A value that a setting may have and has not; durations and times as numbers."""
     choices = [each for each in schema.get("oneOf", [schema]) if each.get("type") != "null"]
     schema = choices[0]
+    if schema.get("format") == "date-time":
+        return 1_000_000_000
     number = next((one for one in choices if one.get("type") in ("integer", "number")), None)
     if number:
         return next(n for n in (number["minimum"] + 20000, number["maximum"]) if n != now and n <= number["maximum"])

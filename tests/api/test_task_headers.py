@@ -26,7 +26,7 @@ def fail(client, queue, task):
 def test_every_enqueue_stores_them_and_every_read_returns_them(client, name):
     tasks = f"queues/{name}/tasks"
     first = call(client, "POST", tasks, {"headers": HEADERS})["id"]
-    call(client, "POST", f"{tasks}?headers={quote(json.dumps(HEADERS, indent=1))}")
+    call(client, "POST", f"{tasks}?headers={quote(json.dumps(HEADERS, indent=1))}", {})
     call(client, "POST", "txn", {"then": [{"op": "queue.enqueue", "queue": name, "headers": HEADERS}]})
     call(client, "POST", tasks, [{"headers": HEADERS}, {"headers": {}}, {"headers": None}])
     expected = [HEADERS] * 4 + [None] * 2

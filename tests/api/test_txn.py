@@ -246,7 +246,7 @@ def test_once_an_entry(client, name, key):
     ({"if": [{"op": "lock.acquire", "name": "a"}]}, "must be a read operation"),
     ({"if": [{"op": "txn"}]}, "must be a read operation"),
     ({"then": [{"op": "lock.acquire", "name": "a", "wait": "5s"}]}, "wait is not allowed"),
-    ({"else": [{"op": "election.campaign", "name": "a", "candidate": "x", "wait": 1}]}, "wait is not allowed"),
+    ({"else": [{"op": "election.campaign", "name": "a", "candidate": "x", "wait": "1ms"}]}, "wait is not allowed"),
     ({"if": [{"op": "wait", "until": ["revision:1"], "wait": "5s"}]}, "wait is not allowed"),
     ({"then": [{"op": "txn", "then": [{"op": "txn", "then": [{"op": "txn", "then": [{"op": "txn"}]}]}]}]}, "4 deep"),
     ({"then": [{"op": "txn", "if": [{"op": "kv.compare", "key": "a", "exists": True}] * 512, "else": [{"op": "lock.get", "name": "a"}] * 512}] * 3},

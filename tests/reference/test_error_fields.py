@@ -62,7 +62,7 @@ def keys(api, fail):
 def queues(api, fail):
     api.call("queue.put", queue="q", max_len=1)
     task = {"queue": "q", "id": api.call("queue.enqueue", queue="q", key="k")["id"]}
-    fail("queue.enqueue", queue="q")
+    fail("queue.enqueue", queue="q", payload=1)
     fail("queue.enqueue", queue="q", key="k", duplicate="reject")
     fail("queue.enqueue", queue="q", after=["999"])
     token = api.call("queue.claim", queue="q", worker="w", ttl="10m")["tasks"][0]["token"]
@@ -72,7 +72,7 @@ def queues(api, fail):
     api.call("queue.complete", **task, token=token)
     fail("queue.cancel", **task)
     api.call("queue.drain", queue="q")
-    fail("queue.enqueue", queue="q")
+    fail("queue.enqueue", queue="q", payload=1)
 
 
 def groups(api, fail):

@@ -77,6 +77,23 @@ def check(document: dict, schema: dict, value: object, where: str, allows_other_
         raise AssertionError(f"{where}, at {error.json_path}: {error.message}{causes}")
 
 
+def is_duration(schema: dict) -> bool:
+    return any(choice.get("pattern") == "^[0-9Pp]" for choice in schema.get("oneOf", ()))
+
+
+def is_time(schema: dict) -> bool:
+    return any(choice.get("format") == "date-time" for choice in schema.get("oneOf", ()))
+
+
+def unambiguous(schema: dict, value: object) -> object:
+    """Adds the unit to a duration that could look like seconds, and moves a time in 1970 to 2001."""
+    if not isinstance(value, int) or value <= 0:
+        return value
+    if is_duration(schema) and (value < 10000 or value % 3600 == 0):
+        return f"{value}ms"
+    return value + 10**9 if is_time(schema) and value < 10**9 else value
+
+
 class Maker:
     """Makes values that a schema allows. `known` gives those of some names."""
 
@@ -93,7 +110,7 @@ class Maker:
         if "enum" in schema:
             return self.random.choice(schema["enum"])
         if "oneOf" in schema:
-            return self.value(self.random.choice(schema["oneOf"]))
+            return unambiguous(schema, self.value(self.random.choice(schema["oneOf"])))
         kind = schema.get("type")
         if kind == "object":
             if "properties" not in schema:
@@ -118,8 +135,9 @@ class Maker:
 
     def object(self, schema):
         wanted = set(schema.get("required", []))
-        return {name: self.value(part, name) for name, part in schema["properties"].items()
+        made = {name: self.value(part, name) for name, part in schema["properties"].items()
                 if name in wanted or self.random.random() < 0.4}
+        return {"value": ""} | made if made.get("op") == "kv.put" and not made.get("ignore_value") else made
 
     def text(self, schema):
         pattern = schema.get("pattern")
@@ -185,7 +203,8 @@ class Api:
             else:
                 body[key] = value
         assert "{" not in path, (name, arguments)
-        client.send(method, path + ("?" + urlencode(query) if query else ""), body or None, headers)
+        needs_body = name == "queue.enqueue" or (method == "PUT" and members)
+        client.send(method, path + ("?" + urlencode(query) if query else ""), body if body or needs_body else None, headers)
         return self.reply(client, name)
 
     def reply(self, client, name):
@@ -259,7 +278,7 @@ def situation(client, name, operation="txn"):
     term = create("election guard", "POST", f"/v1/elections/{name}/campaign?candidate=me&lease={lease}")["token"]
     revision = create("kv guard", "PUT", f"/v1/kv/{name}", b"value")["revision"]
     create("kv guard", "PUT", f"/v1/guards/{name}-guarded/?lock={name}")
-    create("queue schedule", "POST", f"/v1/queues/{name}/tasks")
+    create("queue schedule", "POST", f"/v1/queues/{name}/tasks", {})
     task = create("queue schedule", "POST", f"/v1/queues/{name}/claim?lease={lease}")["tasks"][0]
     create("schedule", "PUT", f"/v1/schedules/{name}?queue={name}&every=1h")
     create("group", "PUT", f"/v1/groups/{name}")
@@ -312,7 +331,7 @@ def of_operation(known, operation):
 def without_waiting(arguments, wait_ms):
     for each in [arguments] + [value for value in arguments.values() if isinstance(value, dict)]:
         if "wait" in each:
-            each["wait"] = wait_ms
+            each["wait"] = f"{wait_ms}ms"
 
 
 # Texts that have a syntax of their own, or must name something.
