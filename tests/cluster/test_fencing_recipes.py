@@ -305,7 +305,7 @@ def test_the_outbox_has_one_effect_for_each_commit(db: Database, node: Node, aft
 
 def test_a_rejected_task_does_not_block_the_outbox(db: Database, node: Node) -> None:
     api(node, "PUT", "queues/full?max_len=1")
-    api(node, "POST", "queues/full/tasks")
+    api(node, "POST", "queues/full/tasks", {})
     db.run(printed("INSERT INTO outbox").replace("payments", "full"))
     db.run(printed("INSERT INTO outbox"))
     relay = function("relay")
@@ -338,7 +338,7 @@ def numbers(node: Node) -> dict[str, int]:
     finally:
         client.stop()
     return {"token": lock["token"], "revision": key["revision"], "lease": int(lock["lease"][1:], 16),
-            "task": int(api(node, "POST", "queues/payments/tasks")["id"]), "zxid": zxid, "sequence": int(path[-10:]),
+            "task": int(api(node, "POST", "queues/payments/tasks", {})["id"]), "zxid": zxid, "sequence": int(path[-10:]),
             "counter": api(node, "POST", "counters/invoices/add")["value"], "version": key["version"]}
 
 

@@ -16,7 +16,7 @@ UNSET = "the clock of this machine shows 1970-01-0"
 
 def numbers(node):
     def created(method, path):
-        status, _, result = node.request(method, f"/v1/{path}", "1" if method == "PUT" else None)
+        status, _, result = node.request(method, f"/v1/{path}", "1" if method == "PUT" else {})
         assert status in (200, 201), result
         return result
 

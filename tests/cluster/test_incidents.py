@@ -152,7 +152,7 @@ def test_a_backup_counts_only_once_it_is_stored(tmp_path: Path) -> None:
 def test_claims_that_keep_expiring_are_named(tmp_path: Path) -> None:
     with Node(tmp_path) as node:
         for _ in range(5):
-            node.request("POST", "/v1/queues/render/tasks")
+            node.request("POST", "/v1/queues/render/tasks", {})
             assert node.request("POST", "/v1/queues/render/claim?ttl=1s")[0] == 200
         until(lambda: "render has had 5 expired claims" in str(ask(node, "GET", "/v1/cluster")), "the notice", 60, 0.2)
 

@@ -304,7 +304,7 @@ export async function campaignADeadCopyFromAQueueNamedLikeAScheduleIsACopy(t) {
   };
   await t.api("PUT", "queues/at-dead?max_attempts=1");
   await t.api("PUT", "queues/%40at?max_attempts=1&dead_letter=at-dead");
-  await t.api("POST", "queues/%40at/tasks");
+  await t.api("POST", "queues/%40at/tasks", {});
   const original = await kill("%40at");
   await see(await t.open(`queues/at-dead/tasks/${await kill("at-dead")}`), "dt", "Copy of");
   await t.api("PUT", `schedules/at%2F${original}?queue=at-dead&every=24h`); // Its tasks have the same origin.

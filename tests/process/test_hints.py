@@ -20,8 +20,8 @@ def test_the_case_of_a_choice_is_ignored(tmp_path):
 
 
 def test_a_range_is_shown_in_the_units_of_the_option(client):
-    assert "--ttl must be from 500ms to 366d" in ended(client("put", "k", "v", "--ttl", "30"))[2]
-    for ttl in "30", "48h":
+    assert "--ttl must be from 500ms to 366d" in ended(client("put", "k", "v", "--ttl", "30ms"))[2]
+    for ttl in "30ms", "48h":
         code, _, error = ended(client("lock", "job", "--ttl", ttl, "--", "true"))
         assert code == 125 and "--ttl must be from 500ms to 1d" in error
 

@@ -132,7 +132,7 @@ def test_a_worker_serves_several_queues(node, client, tmp_path, order, expected)
     worker = client("work", "late", "a,1", "b", "--order", order, "--tasks", 5, "--",
                     "sh", "-c", f"echo $COORD_QUEUE >>{tmp_path}/served")
     until(lambda: get(node, "/v1/queues/b")["waiting_claims"] == 1, "the worker is idle")
-    node.request("POST", "/v1/queues/late/tasks")
+    node.request("POST", "/v1/queues/late/tasks", {})
     assert ended(worker)[0] == 0
     assert (tmp_path / "served").read_text().split() == [*expected.split(), "late"]
     assert [get(node, f"/v1/queues/{queue}")["done"] for queue in ("late", "a,1", "b")] == [1, 2, 2]

@@ -110,7 +110,7 @@ class Life:
         number = self.do("POST", "/v1/groups/g/broadcast", {"name": "reload", "timeout": "1h"})["number"]
         self.do("POST", f"/v1/groups/g/broadcasts/{number}/ack", {"member": "m1", "token": facts["members"]["m1"], "response": 1})
         self.do("PUT", "/v1/queues/done?retain_done=1d")
-        task = self.do("POST", "/v1/queues/done/tasks")["id"]
+        task = self.do("POST", "/v1/queues/done/tasks", {})["id"]
         claim = self.do("POST", "/v1/queues/done/claim?worker=w")["token"]
         self.do("POST", f"/v1/queues/done/tasks/{task}/complete?token={claim}&result=fine")
         self.do("PUT", "/v1/queues/paused", {"paused": True, "draining": True, "timeout": "1h"})

@@ -92,7 +92,7 @@ class Worker(Client):
     def round(self):
         keyed = self.random.random() < 0.5
         wait_ms = self.random.choice((0, 0, 300, 1000))
-        body = {"worker": self.client, "max": self.random.randrange(1, 4), "wait": wait_ms, "ttl": int(LEASE_S * 1000)}
+        body = {"worker": self.client, "max": self.random.randrange(1, 4), "wait": f"{wait_ms}ms", "ttl": f"{LEASE_S}s"}
         reply, sent = self.ask("POST", f"/v1/queues/{QUEUE}/claim", body, keyed, timeout_s=wait_ms / 1000 + self.random.choice((0.5, 2.0)))
         if reply is None:
             return
@@ -147,7 +147,7 @@ class QueueLoad:
     def __init__(self, cluster, makers=2, workers=5, seed=0, maker_pause_s=0.0):
         self.cluster, self.seed, self.maker_pause_s = cluster, seed, maker_pause_s
         self.told, self.mutex, self.ending = Told(), threading.Lock(), False
-        settings = {"backoff": 100, "backoff_max": 1000, "max_attempts": 1000, "max_losses": 1000}
+        settings = {"backoff": "100ms", "backoff_max": "1s", "max_attempts": 1000, "max_losses": 1000}
         status, _, answer = cluster[cluster.wait_leader()].request("PUT", f"/v1/queues/{QUEUE}", settings)
         assert status in (200, 201), answer
         self.makers = [Maker(self, number, "maker") for number in range(makers)]
