@@ -422,21 +422,23 @@ def test_trusted_clients_keep_their_on_expire_actions(unexpiring: ThreePorts, cl
 
 def test_nested_leases_and_conditions_spare_protected_data(unexpiring: ThreePorts) -> None:
     def nested(ttl: str, action: dict) -> dict:
-        return {"op": "lease.create", "ttl": ttl, "on_expire": [action]}
+        return {"op": "lease.create", "ttl": ttl, "owner": "inner", "on_expire": [action]}
+
+    def inner_leases() -> list[str]:
+        return [each["lease"] for each in as_admin(unexpiring, "GET", "/v1/leases")["leases"] if each["owner"] == "inner"]
 
     on_key, on_znode, on_queue = ACTIONS.values()
-    unexpiring.flags = [flag for flag in unexpiring.flags if flag not in ("--suspend", "lease.expire")]
     expire(unexpiring, [])
     with Client(unexpiring.port) as client:
-        client.request("POST", "/v1/leases", {"ttl": "100ms", "on_expire": [nested("5s", on_key) | {"owner": "inner"}]})
-    inner, = until(lambda: [each["lease"] for each in as_admin(unexpiring, "GET", "/v1/leases")["leases"]
-                            if each["owner"] == "inner"], "the inner lease starts")
+        assert client.request("POST", "/v1/leases", {"ttl": "1s", "on_expire": [nested("10s", on_key)]})[0] == 201
+    until(inner_leases, "the inner lease starts", pause_s=0.1)
     assert unexpiring.stop() == 0
     unexpiring.flags += ["--suspend", "lease.expire"]
     probe = {"op": "txn", "if": [{"op": "kv.get", "key": KNOWN}], "then": [on_queue]}
-    leases = store_actions(unexpiring.start(), "anonymous", [nested("100ms", on_znode), probe])
+    leases = store_actions(unexpiring.start(), "anonymous", [nested("1s", on_znode), probe])
     secure(unexpiring, Setup("etcd-users acls", ()), "")
-    expire(unexpiring, [inner, *leases])
+    expire(unexpiring, leases)
+    until(lambda: not inner_leases(), "the inner leases expire", pause_s=0.1)
     assert kept_kinds(unexpiring) == "kv znodes queues"
 
 
@@ -482,6 +484,14 @@ def test_the_leases_of_etcd_are_protected_before_they_have_keys(own_node: Start)
         with contextlib.closing(node.connection(None)) as connection:
             connection.request(method, path)
             assert connection.getresponse().status == 401, (method, path)
+
+
+def test_no_action_waits_for_a_future_lease_of_etcd(own_node: Start) -> None:
+    node = own_node(kind=ThreePorts)
+    add_root(node.gateway())
+    future = int(as_admin(node, "POST", "/v1/leases")["lease"][1:], 16) + (1000 << 20)
+    with Client(node.port) as client:
+        assert client.request("POST", "/v1/leases", {"on_expire": [{"op": "lease.revoke", "id": f"L{future:x}"}]})[0] == 401
 
 
 def test_a_watch_on_everything_omits_the_leases_of_etcd(own_node: Start) -> None:

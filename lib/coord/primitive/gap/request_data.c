@@ -41,12 +41,15 @@ static bool has_keys(struct apply *apply, uint64_t lease)
     return rows_next_long(apply->rows, &from, head, &key, &value);
 }
 
-/* A client may still renew a lease that has its lock and a key from before the protection. */
+/* A client may still renew a lease that has its lock and a key from before the protection. A lease that does
+ * not exist yet may belong to etcd by the time that an action runs. */
 static unsigned data_of_lease(struct apply *apply, const struct operation *operation, uint64_t lease)
 {
     struct lease_row row;
-    if (!(apply->caller->gap->withheld & DATA_KEYS) || !lease_get_stored(apply, lease, &row)) return 0;
     bool shows_or_ends = operation == operation_lease_get || operation == operation_lease_revoke;
+    if (!(apply->caller->gap->withheld & DATA_KEYS)) return 0;
+    if (!lease_get_stored(apply, lease, &row))
+        return shows_or_ends && lease >> LEASE_ENTRY_BITS > apply->index ? DATA_KEYS : 0;
     bool of_etcd = row.alias || slice_is(row.owner, ETCD_LEASE_OWNER) ||
                    slice_starts_with(row.by, SLICE(ETCD_NAME_PREFIX));
     return of_etcd || (shows_or_ends && has_keys(apply, lease)) ? DATA_KEYS : 0;
