@@ -94,16 +94,22 @@ void argument_warn_of(struct argument *argument, const char *name, struct slice 
         warning_join(arena, *warning, arena_printf(arena, "%.*s: %.*s", SLICE_ARGS(path), SLICE_ARGS(text)));
 }
 
-/* A member has a lease, so it is a grant and not a set of stored settings. */
+/* A member has a lease, so it is a grant. The settings that an on_expire action will find are not known yet. */
+static bool sets_stored_settings(const struct argument *argument)
+{
+    for (const struct argument *each = argument; each->outer; each = each->outer)
+        if (strcmp(each->record->name, "on_expire") == 0) return false;
+    return argument->shown && !record_field(argument->shown, SLICE("lease"));
+}
+
 void argument_doubt(struct argument *argument, const char *name, const struct field *field, struct slice what)
 {
     struct arena *arena = argument->setting.arena;
     struct doubt *doubt = arena_alloc(arena, sizeof *doubt);
     struct slice path = argument_path(argument, slice_text(name));
-    bool is_stored = argument->shown && !record_field(argument->shown, SLICE("lease"));
     *doubt = (struct doubt){.path = path,
                             .detail = arena_printf(arena, "%.*s %.*s", SLICE_ARGS(path), SLICE_ARGS(what)),
-                            .shown = is_stored ? argument->shown : NULL,
+                            .shown = sets_stored_settings(argument) ? argument->shown : NULL,
                             .record = argument->setting.record,
                             .args = argument->setting.data,
                             .field = field};

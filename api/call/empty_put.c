@@ -35,22 +35,23 @@ static bool is_join(const struct operation *operation)
     return operation->shown && strcmp(operation->name, "group.join") == 0;
 }
 
-/* A null is what jq makes of a missing value, and a change of state belongs into a PATCH. */
-static bool asks_for_defaults(struct slice body, struct arena *arena)
+/* A null is what jq makes of a missing value. A change of state belongs in a PATCH, except that `coordd apply` declares
+ * it in a transaction. */
+static bool asks_for_defaults(const struct argument *argument, struct slice body)
 {
+    const char *changes = argument->outer ? "" : STATE_CHANGES;
     struct slice object = json_trim(utf8_skip_bom(body)), name, value;
     if (!slice_starts_with(object, SLICE("{"))) return false;
     for (struct slice inside = json_inside(object); json_next(&inside, &name, &value);)
-        if (slice_is(value, "null") || is_listed(json_unquote(name, arena), STATE_CHANGES)) return false;
+        if (slice_is(value, "null") || is_listed(json_unquote(name, argument->setting.arena), changes))
+            return false;
     return true;
 }
 
-/* `coordd apply` has compared the settings, and sends the result in a transaction with a condition. */
 void empty_put_check(const struct operation *operation, struct argument *argument, struct slice body)
 {
     if (!operation->shown || strcmp(operation->method, "PUT") != 0 || is_join(operation)) return;
-    if (!gives_only(argument, NO_SETTINGS) || asks_for_defaults(body, argument->setting.arena)) return;
-    if (argument->outer && record_number(operation->args, argument->setting.data, "if_match")) return;
+    if (!gives_only(argument, NO_SETTINGS) || asks_for_defaults(argument, body)) return;
     argument_doubt(
         argument, argument->skipped ? "op" : "body", NULL,
         SLICE("has no settings or rules, so it would reset the stored ones; if you mean that, send {} "

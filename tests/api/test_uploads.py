@@ -195,6 +195,21 @@ def test_an_empty_upload_among_other_operations_is_rejected(client, name, route)
         assert client.request("GET", f"/v1/auth/policies/{name}")[2]["rules"] == []
 
 
+def test_a_transaction_may_declare_only_the_state(client, name):
+    """`coordd apply` sends this after the last setting has been removed from a file."""
+    client.request("PUT", f"/v1/queues/{name}", {"rate": 5})
+    assert client.request("POST", "/v1/txn", {"then": [{"op": "queue.put", "queue": name, "paused": False}]})[0] == 200
+
+
+def test_an_action_reveals_no_stored_setting(client, name):
+    """The node checks the rights for on_expire only in the entry, which is after it has decided the doubts."""
+    client.request("PUT", f"/v1/queues/{name}", {"timeout": "5s"})
+    for timeout in 5000, 5001:
+        patch = {"op": "queue.patch", "queue": name, "timeout": timeout}
+        for action in patch, {"op": "txn", "then": [patch]}:
+            assert client.request("POST", "/v1/leases", {"on_expire": [action]})[0] == 400
+
+
 def test_an_empty_task_file_is_rejected(client, name):
     for query, body, status in (("", b"", 400), ("?priority=1", b"\n", 400), ("", b"{}", 201), ("?payload=1", b"", 201)):
         assert client.request("POST", f"/v1/queues/{name}/tasks{query}", body)[0] == status
