@@ -17,7 +17,7 @@ static const struct usage usage = {
             "is exported with its remaining time, or with its full TTL if the lease has ended since that "
             "revision.\n\n"
             "The first and the last line describe the export, so that coordd import can reject an incomplete "
-            "one.",
+            "one. If you add or remove keys, also remove those two lines.",
     .options = {CLI_AT_OPTIONS,
                 {"settings", NULL,
                  "Instead of keys, print the queues, schedules, groups, quotas and policies whose names "

@@ -21,7 +21,8 @@ static const struct usage usage = {
         "exits with 1. If the cluster is recreated, it starts again from the first revision. With --initial, "
         "it instead prints a reset event and the current objects in both cases.\n\n"
         "With PREFIX and COMMAND, it prints no events. It runs COMMAND at the start and after changes, "
-        "one run at a time. A burst of changes causes one run, and a run that fails is retried.",
+        "one run at a time. A run starts 200 ms after the last change of a burst, and at most 2 seconds "
+        "after the first. A run that fails is retried, with pauses of up to 30 seconds.",
     .options = {{"since", "REVISION",
                  "Start with the first change after this revision (default: the current revision)", true},
                 {"since-time", "TIME",
