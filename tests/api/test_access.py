@@ -153,7 +153,8 @@ def test_a_replaced_admin_token_gets_nothing_by_waiting(guarded, tmp_path):
 @pytest.mark.timing
 def test_on_expire_ends_with_an_admin_token_that_a_restart_replaces(guarded, tmp_path):
     def put_on_expire(token, key, ttl):
-        return ask(guarded, token, "POST", "/v1/leases", {"ttl": ttl, "on_expire": [{"op": "kv.put", "key": key}]})[2]["lease"]
+        put = {"op": "kv.put", "key": key, "value": ""}
+        return ask(guarded, token, "POST", "/v1/leases", {"ttl": ttl, "on_expire": [put]})[2]["lease"]
 
     new = "another-admin-token"
     lease = put_on_expire(ADMIN, "planted", "3s")
