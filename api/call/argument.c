@@ -148,7 +148,9 @@ static struct slice time_in_1970(struct arena *arena, struct slice text)
 
 static struct slice doubt_about(struct arena *arena, const struct field *field, struct slice text)
 {
-    if (field->type == FIELD_DURATION) return argument_missing_unit(arena, text, field->max);
+    /* The OpenAPI specification states defaults as numbers, and clients may send them. */
+    if (field->type == FIELD_DURATION && duration_bare_ms(number_plain(text, arena)) != field->initial)
+        return argument_missing_unit(arena, text, field->max);
     if (field->type == FIELD_TIME) return time_in_1970(arena, text);
     const char *ambiguity =
         field->type == FIELD_CRON ? cron_ambiguity(text_collapse_spaces(text, arena)) : NULL;

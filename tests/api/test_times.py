@@ -75,6 +75,11 @@ def test_every_number_that_looks_like_seconds_is_rejected(own_node, document):
                 assert (is_refused(answer, name) and text in answer["detail"]) == rejected, (operation, where, name, answer)
 
 
+def test_the_documented_defaults_can_be_sent(client, document, name):
+    defaults = {field: schema["x-default"] for field, schema in Api(document).arguments("queue.put").items() if "x-default" in schema}
+    assert "backoff" in defaults and client.request("PUT", f"/v1/queues/{name}", defaults)[0] == 201
+
+
 def test_every_time_takes_all_forms(own_node, document):
     api, node = Api(document), own_node()
     found = list(places(api, is_time))

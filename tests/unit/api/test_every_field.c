@@ -133,7 +133,9 @@ static void check_bare_number(const struct record *record, const struct field *f
                                 HOUR,        12 * HOUR,   DAY,         30 * DAY};
     bool long_times = !field->max || field->max >= HOUR;
     ull seconds = in_seconds[draw(sizeof in_seconds / sizeof *in_seconds)] / SECOND;
-    assert_true(needs_unit(record, field, 1 + draw(9999)));
+    ull small = 1 + draw(9999);
+    assert_int_equal(needs_unit(record, field, small), small != field->initial);
+    assert_false(needs_unit(record, field, field->initial));
     if (needs_unit(record, field, seconds) != long_times)
         fail_msg("%s.%s=%llu", record->name, field->name, seconds);
     assert_false(needs_unit(record, field, in_ms[draw(sizeof in_ms / sizeof *in_ms)]));
