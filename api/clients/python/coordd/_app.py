@@ -231,9 +231,9 @@ class App:
             raise Described(str(error)) from error
         token = _current.set(task)
         try:
-            result = self.tasks[name](*bound.args, **bound.kwargs)
+            result = scopes.resolved(task._tenure, self.tasks[name](*bound.args, **bound.kwargs))
             if inspect.isawaitable(result):
-                result = background.wait(loop, _contained(scopes.until_lost(task._tenure, result)))
+                result = background.wait(loop, _contained(scopes.until_lost(task._tenure, scopes.awaited(task._tenure, result))))
         finally:
             _current.reset(token)
         try:

@@ -71,7 +71,7 @@ async def run_async(hold: scopes.AsyncHold, work: Work) -> bool:
     try:
         async with hold() as grant:
             with scopes.Step(grant):
-                await scopes.until_lost(grant._tenure, scopes.awaited(scopes.started(work(grant))))
+                await scopes.until_lost(grant._tenure, scopes.awaited(grant._tenure, scopes.started(work(grant))))
     except Refused as error:
         if grant or error.code != "already_done":
             raise

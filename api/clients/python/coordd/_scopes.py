@@ -4,10 +4,12 @@ import asyncio
 import functools
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
+from concurrent import futures
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from contextvars import ContextVar
 from typing import Any, Generic, TypeVar
 
+from . import _background as background
 from ._engine import Engine
 from ._grants import BaseGrant, Tenure
 from ._retry import Flow, T
@@ -18,6 +20,7 @@ from .errors import Lost
 Hold = Callable[[], AbstractContextManager["Scoped"]]
 AsyncHold = Callable[[], AbstractAsyncContextManager["Scoped"]]
 Function = Callable[..., Any]
+AnyFuture = futures.Future[Any] | asyncio.Future[Any]
 G = TypeVar("G", bound="Scoped")
 ENTERED_TWICE = "the result of lock(), campaign(), member() or session() can be entered only once; call the method again"
 _current: ContextVar[BaseGrant[Any] | None] = ContextVar("coordd.grant", default=None)
@@ -137,13 +140,78 @@ def started(result: T) -> T:
     return result
 
 
+def _is_future(result: object) -> bool:
+    return isinstance(result, (futures.Future, asyncio.Future))
+
+
+def _note_end(tenure: Tenure, work: AnyFuture) -> None:
+    """Unlike an asyncio task, a concurrent future is done as soon as it is cancelled, even if its work continues."""
+    tenure.unfinished = isinstance(work, futures.Future) and (work.cancelled() or not work.done())
+
+
+async def _await_end(tenure: Tenure, work: AnyFuture) -> None:
+    """A cancellation is passed on to the future, and is raised only when that future is done."""
+    done, post, cancellation = asyncio.Event(), running_loop(), None
+    work.add_done_callback(lambda _: post(done.set))
+    while not work.done():
+        try:
+            await done.wait()
+        except asyncio.CancelledError as error:
+            cancellation = error
+            work.cancel()
+    _note_end(tenure, work)
+    if cancellation:
+        raise cancellation
+
+
+def _wait_for_end(tenure: Tenure, work: AnyFuture) -> None:
+    """The stop signal cancels the future. Its result or exception is left in it."""
+    if isinstance(work, futures.Future):
+        try:
+            tenure.listen(work.cancel)
+            work.exception()
+        except futures.CancelledError:
+            if tenure.interruption is not None:
+                raise tenure.error() from None
+        finally:
+            work.cancel()  # This matters after an interruption, such as Ctrl-C.
+            _note_end(tenure, work)
+    elif not work.done():
+        if (loop := work.get_loop()) is asyncio._get_running_loop():
+            work.cancel()
+            raise TypeError("the function returned a future of the event loop that it blocks; use a coroutine function")
+        waiting = until_lost(tenure, _await_end(tenure, work))
+        if loop.is_running():
+            background.wait(loop, waiting)
+        else:
+            loop.run_until_complete(waiting)
+
+
+def resolved(tenure: Tenure, result: Any) -> Any:
+    """Waits for the future that a function has returned in place of its result."""
+    while _is_future(result):
+        _wait_for_end(tenure, result)
+        result = result.result()
+    return result
+
+
 def completed(tenure: Tenure, result: Any) -> Any:
-    """Runs the coroutine that a plain function, such as a lambda, has returned in place of its result."""
-    return asyncio.run(until_lost(tenure, result)) if inspect.isawaitable(result) else result
+    """Also runs the coroutine that a plain function, such as a lambda, has returned in place of its result."""
+    result = resolved(tenure, result)
+    return asyncio.run(until_lost(tenure, awaited(tenure, result))) if inspect.isawaitable(result) else result
 
 
-async def awaited(result: Any) -> Any:
-    return await result if inspect.isawaitable(result) else result
+async def awaited(tenure: Tenure, result: Any) -> Any:
+    """Like `completed`. Only the first awaitable may be of any type, because a value such as a connection pool can be one."""
+    if inspect.isawaitable(result):
+        result = await result
+    while _is_future(result) or inspect.iscoroutine(result):
+        if inspect.iscoroutine(result):
+            result = await result
+        else:
+            await _await_end(tenure, result)
+            result = result.result()
+    return result
 
 
 class Step:
@@ -164,7 +232,12 @@ def _coroutine(function: Function, hold: AsyncHold) -> Function:
     async def holding(*args: Any, **kwargs: Any) -> Any:
         async with hold() as grant:
             with Step(grant):
-                return await until_lost(grant._tenure, awaited(started(function(*args, **kwargs))))
+                result = started(function(*args, **kwargs))
+                if inspect.isawaitable(result):
+                    result = await until_lost(grant._tenure, result)
+                if _is_future(result):
+                    await until_lost(grant._tenure, _await_end(grant._tenure, result))
+                return result
 
     return holding
 
@@ -215,6 +288,8 @@ def _plain(function: Function, hold: Hold, async_hold: AsyncHold) -> Function:
     def holding(*args: Any, **kwargs: Any) -> Any:
         with hold() as grant, Step(grant):
             result = function(*args, **kwargs)
+            if _is_future(result):
+                _wait_for_end(grant._tenure, result)
         # Another decorator has hidden the kind of the function, so its body has yet to run, and needs a grant, too.
         if inspect.iscoroutine(result):
             return _coroutine(lambda: result, async_hold)()

@@ -277,7 +277,7 @@ class Client(AsyncCalls):
                                          max_stall=max_stall, assume_dead=assume_dead) as term:
                     on_conflict = None
                     try:
-                        await scopes.awaited(scopes.started(run(term)))
+                        await scopes.awaited(term._tenure, scopes.started(run(term)))
                     except Exception:
                         reraise_signal()
                         if term._tenure.valid():
@@ -341,7 +341,7 @@ class Client(AsyncCalls):
         async def handle(tenure: Tenure) -> Any:
             task = Task(self, tenure)
             with producer.handling(self._middleware, task):
-                return await scopes.until_lost(tenure, scopes.awaited(handler(task)))
+                return await scopes.until_lost(tenure, scopes.awaited(tenure, handler(task)))
 
         scopes.reject_generator(handler)
         loop = Worker(self._engine, queue, handle, concurrency, worker, ttl, grace, on_hung, max_stall, running_loop())
