@@ -136,6 +136,9 @@ func convert(value any) (any, error) {
 		if step, ok := value.(api.Step); ok {
 			arguments["op"] = step.OperationName()
 		}
+		if put, ok := value.(api.KvPutArgs); ok && put.Value == nil && (put.IgnoreValue == nil || !*put.IgnoreValue) {
+			arguments["value"] = "" // A nil slice is an empty value, but a node rejects a step that omits its value.
+		}
 		return convertAll(arguments)
 	}
 	return value, nil

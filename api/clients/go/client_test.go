@@ -264,6 +264,14 @@ func TestAnUntypedIntegerIsNotRounded(t *testing.T) {
 	}
 }
 
+func TestANilValueInATransactionIsEmpty(t *testing.T) {
+	c, keep := connect(t, coordd.Config{}), true
+	_, err := c.Txn(background, api.TxnArgs{Then: []api.Step{api.KvPutArgs{Key: t.Name()}, &api.KvPutArgs{Key: t.Name() + "/2"}}})
+	expect(t, err)
+	_, err = c.Txn(background, api.TxnArgs{Then: []api.Step{api.KvPutArgs{Key: t.Name(), IgnoreValue: &keep}}})
+	expect(t, err)
+}
+
 func TestArgumentsAndResults(t *testing.T) {
 	c, prefix := connect(t, coordd.Config{}), t.Name()+"/\xff/"
 	value := []byte("\x00\xfe<")

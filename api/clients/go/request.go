@@ -157,7 +157,8 @@ func (r *request) encode(f *flight, token string, wait time.Duration) (*message,
 			return nil, invalid("%s: %s must be a string, number, boolean or duration", r.name, name)
 		}
 	}
-	if len(arguments) > 0 || r.name == "queue.enqueue" { // A node warns about a task with an empty body.
+	// A node would mistake an empty body for the upload of an empty file.
+	if len(arguments) > 0 || r.method == "PUT" && r.rawBody == "" || r.name == "queue.enqueue" {
 		if body, err = encodeJSON(arguments); err != nil {
 			return nil, invalid("%s: %w", r.name, err)
 		}

@@ -68,9 +68,9 @@ func TestTheWarningOfANodeIsLoggedAndReturned(t *testing.T) {
 		t.Fatal("a task without a payload deserves no warning:", err, log.text)
 	}
 	var result struct{ Warning string }
-	arguments := api.Args{"schedule": t.Name(), "queue": t.Name(), "cron": "0 0 9 ? * 2-6"}
-	err := c.Call(context.Background(), "schedule.put", arguments, &result)
-	if result.Warning == "" || log.count(fmt.Sprintf("operation=schedule.put warning=%q", result.Warning)) != 1 {
+	arguments := api.Args{"queue": t.Name(), "config": api.Args{}, "revision": 1}
+	err := c.Call(context.Background(), "queue.put", arguments, &result)
+	if result.Warning == "" || log.count(fmt.Sprintf("operation=queue.put warning=%q", result.Warning)) != 1 {
 		t.Fatal(err, result, log.text)
 	}
 }

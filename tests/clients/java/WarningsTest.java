@@ -43,10 +43,11 @@ class WarningsTest {
 
     @Test
     void aWarningIsLoggedOnceAndStaysInTheResult(Client client) throws InterruptedException {
+        long revision = client.call(Api.queuePut("saved")).revision();
         for (int i = 0; i < 2; i++) {
             Json result = client.call(
-                    Operation.of("schedule.put", Map.of("schedule", "s", "queue", "q", "cron", "0 0 9 ? * 2-6")));
-            assertEquals(List.of("schedule.put: " + result.text("warning")), loggedFor("schedule.put"));
+                    Operation.of("queue.put", Map.of("queue", "saved", "config", Map.of(), "revision", revision)));
+            assertEquals(List.of("queue.put: " + result.text("warning")), loggedFor("queue.put"));
         }
     }
 
@@ -63,9 +64,9 @@ class WarningsTest {
     @Timeout(120)
     void aWarningOfOneAmongManyConcurrentCallsIsLogged(Client client) throws InterruptedException {
         IntStream.range(0, 100)
-                .mapToObj(i -> client.callAsync(Operation.of("queue.enqueue", Map.of("queue", "q", "delay", i == 90 ? 7 : "1s"))))
+                .mapToObj(i -> client.callAsync(i % 10 == 9 ? Api.kvPut("k") : Api.kvPut("k").value("v")))
                 .toList().forEach(CompletableFuture::join);
-        while (loggedFor("queue.enqueue").isEmpty()) {
+        while (loggedFor("kv.put").isEmpty()) {
             Thread.sleep(10);
         }
     }

@@ -195,7 +195,8 @@ class Request:
                           if isinstance(value, (list, tuple)) and any("," in item or item != item.strip() for item in value)}
             else:
                 fields, arguments = arguments, {}
-            needed = fields or self.operation == "queue.enqueue"  # A node warns about a task with an empty body.
+            # A node would mistake an empty body for the upload of an empty file.
+            needed = fields or self.method == "PUT" or self.operation == "queue.enqueue"
             body, content_type = to_json(_convert(fields, self._conversions)).encode() if needed else b"", "application/json"
         for position, (name, value) in enumerate(arguments.items()):
             how = self._conversions.get(name)

@@ -268,7 +268,8 @@ export class Request {
         target += `${target.includes("?") ? "&" : "?"}${encodeURIComponent(name)}=${text}`;
       }
     }
-    if (this.operation === "queue.enqueue") fields ??= {}; // A node warns of an empty body.
+    // A node would mistake an empty body for the upload of an empty file.
+    if (this.method === "PUT" || this.operation === "queue.enqueue") fields ??= {};
     const json = this.operation === ENQUEUE_BATCH ? fields?.tasks : fields;
     const body = rawBody ? Buffer.from(bytes(args[rawBody] ?? "", rawBody)) : json ? stringify(json) : "";
     const streams = this.#row === WATCH || this.#row === DISCOVER;

@@ -214,7 +214,9 @@ final class Request {
         if (raw && (value == null || !rest.isEmpty())) {
             throw new IllegalArgumentException(route.name() + " takes only strings, bytes, numbers, booleans and durations");
         }
-        byte[] body = raw ? value.content : (rest.isEmpty() ? "" : Json.of(rest).toString()).getBytes(UTF_8);
+        // A node would mistake an empty body for the upload of an empty file.
+        boolean needsJson = !rest.isEmpty() || route.method().equals("PUT") || route.name().equals("queue.enqueue");
+        byte[] body = raw ? value.content : (needsJson ? Json.of(rest).toString() : "").getBytes(UTF_8);
         head.append(" HTTP/1.1\r\n");
         header(head, "Host: ", host.authority);
         header(head, "Accept: ", accept);
