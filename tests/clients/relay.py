@@ -33,8 +33,8 @@ class Request:
         return all(word.partition("?")[0].endswith(("renew", "renew_many", "extend", "heartbeat")) for word in names)
 
 
-def response(status, code, retryable=False, headers="Coord-Node: relay\r\n"):
-    body = json.dumps({"status": status, "code": code, "title": code, "detail": code, "retryable": retryable})
+def response(status, code, retryable=False, headers="Coord-Node: relay\r\n", detail=""):
+    body = json.dumps({"status": status, "code": code, "title": code, "detail": detail or code, "retryable": retryable})
     return (f"HTTP/1.1 {status} Error\r\nContent-Type: application/problem+json\r\nContent-Length: {len(body)}\r\n"
             f"{headers}\r\n{body}").encode()
 

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from tests.clients.driver import LONG, eventually
-from tests.clients.relay import BUFFER, PASS, Relay, first, response, success
+from tests.clients.relay import BUFFER, HANG, PASS, Relay, first, response, success
 
 HEAD = b"HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nCoord-Keepalive-Ms: 7000\r\n"
 
@@ -173,6 +173,36 @@ def test_a_warning_is_logged_once(everyone):
             client.do("put", key=t.name, value="1")
         eventually(lambda: text in t.driver.log.read_text(), f"{t.name} logs the warning")
         assert t.driver.log.read_text().count(text) == 1
+
+
+def test_an_unlimited_wait_logs_once_why_it_cannot_preempt(everyone):
+    """The relay immediately returns the error that the node would send after each 10 minutes."""
+    def campaign(t, priority):
+        t.api("POST", "elections/{}/campaign", {"candidate": "old", "ttl": "594s", "priority": 1})
+        status, _, problem = t.cluster[t.cluster.running()[0]].request(
+            "POST", f"/v1/elections/{t.name}/campaign", {"candidate": "new", "priority": priority, "preempt": True})
+        errors = [response(status, problem["code"], detail=problem["detail"])] * 3
+        relay = t.relay(lambda request: errors.pop() if errors and "/campaign" in request.target else HANG)
+        t.stack.callback(t.client([relay.url]).send("lead", name=t.name, priority=priority, preempt=True).tell, "stop")
+        eventually(lambda: relay.matching("/campaign")[3:], f"{t.name} keeps campaigning")
+        return problem["detail"]
+
+    @everyone
+    def _(t):
+        ordinary = campaign(t, priority=1)
+        t.name += "-preferred"
+        obstacle = campaign(t, priority=2)
+        eventually(lambda: obstacle in t.driver.log.read_text(), f"{t.name} logs the obstacle")
+        log = t.driver.log.read_text()
+        assert "assume_dead" in obstacle and log.count(obstacle) == 1 and t.name in log and ordinary not in log, log
+
+
+def test_a_call_without_arguments_is_not_mistaken_for_an_empty_upload(everyone):
+    @everyone
+    def _(t):
+        t.api("PUT", "queues/{}?max_len=1")
+        t.c.do("call", operation="queue.put", arguments={"queue": t.name})
+        assert len({t.c.do("call", operation="queue.enqueue", arguments={"queue": t.name})["id"] for _ in range(2)}) == 2
 
 
 def test_a_correct_program_causes_no_warning(everyone):

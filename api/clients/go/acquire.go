@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	longestWait  = 10 * time.Minute // A node accepts no longer wait in one request.
 	cleanupLimit = 15 * time.Second // A node that has died keeps its waiting requests for 10 s.
 )
+
+const preemptFailed = "preempt did not end the term" // This begins the detail of an error that names the obstacle.
 
 var hostName = sync.OnceValue(func() string {
 	name, _ := os.Hostname()
@@ -111,7 +114,9 @@ func (a *acquisition) obtain(ctx context.Context) error {
 		if held := errors.Is(err, ErrHeld); held || errors.Is(err, ErrRefused) {
 			// This code means that an attempt whose response was lost had been granted, and that the grant has ended.
 			expired := refusal(err).Code == "lease_over" && a.request.doubtful()
+			rejected := a.request
 			if a.request = nil; expired || held && end-start > longestWait {
+				a.logObstacle(rejected, err)
 				continue
 			}
 		}
@@ -124,6 +129,14 @@ func (a *acquisition) obtain(ctx context.Context) error {
 		if confirmed, err := a.grant.confirm(ctx); confirmed || err != nil {
 			return err
 		}
+	}
+}
+
+// logObstacle reports why a preemption has failed, because the caller does not see an error after which its wait continues.
+func (a *acquisition) logObstacle(r *request, err error) {
+	var held *HeldError
+	if errors.As(err, &held) && strings.HasPrefix(held.Detail, preemptFailed) {
+		a.client.logWarning(r, a.name+": "+held.Detail)
 	}
 }
 

@@ -22,19 +22,19 @@ def report(operation: str, response: Response) -> None:
     if response.complete and b'"warning"' in response.body:
         with suppress(ValueError, RecursionError):
             body = json.loads(response.body)
-    _log(operation, _field(body, "warning") or response.warning)
+    log_once(operation, _field(body, "warning") or response.warning)
 
 
 def report_items(operations: Iterable[str], parts: list[Any]) -> None:
     for operation, part in zip(operations, parts):
-        _log(operation, _field(_field(part, "body"), "warning"))
+        log_once(operation, _field(_field(part, "body"), "warning"))
 
 
 def _field(value: Any, name: str) -> Any:
     return value.get(name) if isinstance(value, dict) else None
 
 
-def _log(operation: str, text: object) -> None:
+def log_once(operation: str, text: object) -> None:
     if not (text and isinstance(text, str)):
         return
     time, text = now(), text[:TEXT_MAX]

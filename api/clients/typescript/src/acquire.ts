@@ -16,6 +16,7 @@ export const WAIT_MAX = 600_000; // The longest wait that a node accepts in one 
 const CLEANUP_LIMIT = 15_000; // A node that has died keeps its waiting requests for 10 s.
 const LOCK_WAITS = 512; // How many requests for locks may wait at a node.
 const POLL_SPACING = 5; // The other callers poll, and each caller adds this much to their interval.
+const PREEMPT_FAILED = "preempt did not end the term"; // This begins the detail of an error that names the obstacle.
 const OPERATIONS = {
   lock: "lock.acquire", locks: "lock.acquire_many", election: "election.campaign", member: "group.join", session: "lease.create",
   once: "once.begin",
@@ -134,6 +135,8 @@ export async function acquire(keeper: Keeper, goal: Goal, options: SendOptions, 
         // `lease_over` means that an attempt whose response was lost had been granted, and that the grant has ended.
         const expired = error instanceof Refused && error.code === "lease_over" && request.mayHaveRun;
         if (!expired && !(error instanceof Held && left > WAIT_MAX)) throw error;
+        const detail = String(error.problem.detail);
+        if (detail.startsWith(PREEMPT_FAILED)) keeper.nodes.warnings.notice(request.operation, `${goal.name}: ${detail}`);
       }
     }
   } finally {

@@ -11,6 +11,8 @@ final class Acquisition implements Job<Tenure> {
 
     private static final int LOCK_WAITS = 512;
     private static final long POLL_SPACING = 5 * Clock.MILLISECOND;
+    /** This begins the detail of an error that names the obstacle. */
+    private static final String PREEMPT_FAILED = "preempt did not end the term";
 
     /** Each wait for a lock needs a connection, so their number is limited. The other callers poll. */
     static final class Waits {
@@ -148,6 +150,10 @@ final class Acquisition implements Job<Tenure> {
                 request = null;
                 if (!expired && !(e instanceof HeldException && left > LONGEST_WAIT)) {
                     throw e;
+                }
+                String detail = e.body().text("detail");
+                if (detail.startsWith(PREEMPT_FAILED)) {
+                    Warnings.PROCESS.report(kind.acquire, name + ": " + detail, keeper.transport.threads);
                 }
             }
         } while (tenure == null || !tenure.confirm(stop));
