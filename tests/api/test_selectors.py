@@ -3,8 +3,8 @@
 import pytest
 
 # An empty value of these optional strings selects nothing, so it widens no write.
-VALUES = set("""owner meta reason value dead_letter payload key after headers worker claim.worker claim.queues result error progress
-    cursor cron time_zone address version tags metrics health_reason response detail policies keys queue.enqueue:group
+VALUES = set("""owner meta reason value dead_letter payload key after headers worker claim.worker claim.queues result error
+    progress cursor cron time_zone address version tags metrics health_reason response detail policies keys queue.enqueue:group
     schedule.put:group schedule.patch:group group.join:zone""".split())
 SELECTORS = {
     "kv.delete_prefix": ["prefix", "from", "to"], "queue.purge": ["group"], "queue.redrive": ["id", "group"],
@@ -25,7 +25,8 @@ def may_be_empty(parameter):
 
 
 def test_every_optional_string_of_a_write_is_classified(writes):
-    found = {name: [each["name"] for each in parameters if may_be_empty(each) and not {each["name"], f"{name}:{each['name']}"} & VALUES]
+    found = {name: [each["name"] for each in parameters
+                    if may_be_empty(each) and not {each["name"], f"{name}:{each['name']}"} & VALUES]
              for name, (_, _, parameters) in writes.items()}
     assert {name: fields for name, fields in found.items() if fields} == SELECTORS
 

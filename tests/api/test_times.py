@@ -76,7 +76,8 @@ def test_every_number_that_looks_like_seconds_is_rejected(own_node, document):
 
 
 def test_the_documented_defaults_can_be_sent(client, document, name):
-    defaults = {field: schema["x-default"] for field, schema in Api(document).arguments("queue.put").items() if "x-default" in schema}
+    arguments = Api(document).arguments("queue.put")
+    defaults = {field: schema["x-default"] for field, schema in arguments.items() if "x-default" in schema}
     assert "backoff" in defaults and client.request("PUT", f"/v1/queues/{name}", defaults)[0] == 201
 
 

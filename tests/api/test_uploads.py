@@ -71,8 +71,8 @@ def test_a_setting_that_looks_like_its_default_is_kept_too(client, name, setting
     assert [client.request("PUT", f"/v1/queues/{name}", body)[0] for body in (setting, b"")] == [201, 400]
 
 
-@pytest.mark.parametrize("kind, setting, state", [("queues", "rate", {"paused": "true"}), ("queues", "rate", {"draining": "true"}),
-                                                  ("breakers", "percent", {"turn": "open"})])
+@pytest.mark.parametrize("kind, setting, state", [
+    ("queues", "rate", {"paused": "true"}), ("queues", "rate", {"draining": "true"}), ("breakers", "percent", {"turn": "open"})])
 def test_a_put_that_only_changes_the_state_is_rejected(client, name, kind, setting, state):
     path, query = f"/v1/{kind}/{name}", urlencode(state)
     client.request("PUT", path, {setting: 7})
