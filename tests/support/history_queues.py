@@ -92,7 +92,7 @@ class Worker(Client):
     def round(self):
         keyed = self.random.random() < 0.5
         wait_ms = self.random.choice((0, 0, 300, 1000))
-        body = {"worker": self.client, "max": self.random.randrange(1, 4), "wait": f"{wait_ms}ms", "ttl": f"{LEASE_S}s"}
+        body = {"worker": self.client, "max": self.random.randrange(1, 4), "wait": f"{wait_ms}ms", "ttl": f"{LEASE_S:g}s"}
         reply, sent = self.ask("POST", f"/v1/queues/{QUEUE}/claim", body, keyed, timeout_s=wait_ms / 1000 + self.random.choice((0.5, 2.0)))
         if reply is None:
             return

@@ -97,7 +97,7 @@ def operation_request(planted: Planted, name: str) -> tuple[str, str, dict | Non
         query["wait"] = "1ms"
     if name == "txn":
         body["then"] = [{"op": "znode.delete", "name": KNOWN, "recursive": True}]
-    return method, f"{path}?{urlencode(query)}", body or None
+    return method, f"{path}?{urlencode(query)}", body if body or method in ("POST", "PUT") else None
 
 
 def http_requests(planted: Planted) -> Iterator[tuple[str, str, Any]]:
@@ -143,7 +143,7 @@ def http_responses(node: ThreePorts, planted: Planted) -> Iterator[Response]:
     for method, path, body in http_requests(planted):
         with contextlib.closing(node.connection(context)) as connection:
             try:
-                connection.request(method, path, body and json.dumps(body), headers)
+                connection.request(method, path, None if body is None else json.dumps(body), headers)
                 response = connection.getresponse()
             except (ssl.SSLError, ConnectionError):
                 assert context
