@@ -428,13 +428,14 @@ def test_nested_leases_and_conditions_spare_protected_data(unexpiring: ThreePort
     unexpiring.flags = [flag for flag in unexpiring.flags if flag not in ("--suspend", "lease.expire")]
     expire(unexpiring, [])
     with Client(unexpiring.port) as client:
-        client.request("POST", "/v1/leases", {"ttl": "100ms", "on_expire": [nested("5s", on_key) | {"owner": "inner"}]})
+        outer = {"ttl": "500ms", "on_expire": [nested("5s", on_key) | {"owner": "inner"}]}
+        assert client.request("POST", "/v1/leases", outer)[0] == 201
     inner, = until(lambda: [each["lease"] for each in as_admin(unexpiring, "GET", "/v1/leases")["leases"]
                             if each["owner"] == "inner"], "the inner lease starts")
     assert unexpiring.stop() == 0
     unexpiring.flags += ["--suspend", "lease.expire"]
     probe = {"op": "txn", "if": [{"op": "kv.get", "key": KNOWN}], "then": [on_queue]}
-    leases = store_actions(unexpiring.start(), "anonymous", [nested("100ms", on_znode), probe])
+    leases = store_actions(unexpiring.start(), "anonymous", [nested("500ms", on_znode), probe])
     secure(unexpiring, Setup("etcd-users acls", ()), "")
     expire(unexpiring, [inner, *leases])
     assert kept_kinds(unexpiring) == "kv znodes queues"
