@@ -270,13 +270,6 @@ static bool read_all(struct cli_args *args, int argc, char **argv)
     return false;
 }
 
-/* A number without a unit is read as milliseconds, as in the API. It was probably meant as seconds if it is small,
- * is not a whole number of seconds (86400), or counts whole hours in seconds but not whole minutes in milliseconds. */
-static bool looks_like_seconds(uint64_t number)
-{
-    return number && (number < 10000 || number % 1000 || (number % 3600 == 0 && number % 60000));
-}
-
 /* An option counts as a duration if its placeholder in the help is DURATION or a sample duration. */
 static bool check_units(const struct cli_args *args)
 {
@@ -287,7 +280,7 @@ static bool check_units(const struct cli_args *args)
         if (strcmp(option->value, "DURATION") != 0 && !duration_from_text(slice_text(option->value), &ms))
             continue;
         unsigned long long number = duration_bare_ms(slice_text(args->values[i]));
-        if (!looks_like_seconds(number)) continue;
+        if (!duration_suggests_seconds(number, 0)) continue;
         cli_message(args, "--%s needs a unit; write %llus for seconds, or %llums for milliseconds",
                     option->name, number, number);
         return false;

@@ -49,7 +49,8 @@ def test_repeated_lists_are_added_up_without_a_limit(node, client):
 
 
 def test_probable_mistakes_are_rejected(client):
-    for ttl, rejected in ("3600", True), ("86400", True), ("2592000", True), ("30000", False), ("86400ms", False):
+    for ttl in "3600", "86400", "2592000", "30000", "12500", "86400ms":
+        rejected = ttl in ("3600", "86400", "2592000")
         code, _, error = ended(client("put", "k", "v", "--ttl", ttl))
         assert (code, f"write {ttl}s for seconds" in error) == (2 * rejected, rejected), (ttl, error)
     assert "milliseconds" in ended(client("once", "job", "--window", "86400", "--", "true"))[2]

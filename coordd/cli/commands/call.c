@@ -149,8 +149,7 @@ static bool read_body(struct call *call, const char *file)
     if (fault)
         cli_message(call->args, "cannot read %s: %s", name, fault);
     else
-        cli_message(call->args, "%s is empty; to use the default of every argument, leave out @%s", name,
-                    file);
+        cli_message(call->args, "%s is empty; to use the default of every argument, send {}", name);
     return false;
 }
 
