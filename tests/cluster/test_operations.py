@@ -61,6 +61,7 @@ def start(machines, old):
 def check_kept(machines, token, network):
     wait_for_three_voters(machines, network)
     for number in 1, 2, 3:
+        until(lambda number=number: machines.request(number, "GET", "/readyz")[0] == 200, "the node is ready")
         assert machines.request(number, "GET", "/v1/kv/kept")[0] == 200
         assert machines.request(number, "GET", f"/v1/locks/kept/check?token={token}")[0] == 200
 
