@@ -199,8 +199,8 @@ def test_a_transaction_can_free_space_in_a_full_store(own_node, tmp_path):
         # Kubernetes deletes every object in this way.
         assert client.call("Txn", compare=[unchanged], success=[delete(key=b"k0")], failure=[read(key=b"k0")]).succeeded
         assert client.get(b"k0") is None
-    for operation, status in ("kv.put", 507), ("kv.delete", 200):
-        request = {"then": [{"op": operation, "key": "k1"}]}
+    for operation, value, status in ("kv.put", {"value": ""}, 507), ("kv.delete", {}, 200):
+        request = {"then": [{"op": operation, "key": "k1", **value}]}
         assert node.request("POST", "/v1/txn", request, {"Idempotency-Key": operation})[0] == status
 
 
