@@ -15,6 +15,7 @@ import time
 from typing import Any
 
 STEP_S, WAIT_S = 0.25, 3
+ENDS = {"released", "broken", "transferred", "expired", "client_gone", "max_hold", "lost", "end", "closed"}
 
 
 def read_events(response: http.client.HTTPResponse, events: "queue.Queue[tuple[float, Any]]") -> None:
@@ -39,7 +40,7 @@ def work(response: http.client.HTTPResponse, written: float) -> None:
                 previous_ms, deadline = event["elapsed_ms"], written + event["expires_in_ms"] / 1000
             elif event["type"] == "end" and deadline < math.inf:
                 ending = True
-            elif event["type"] != "yield":
+            elif event["type"] in ENDS or event["type"] == "keepalive":
                 return
         if time.monotonic() + 1 > deadline:  # A step may take a second on a busy machine.
             return
