@@ -236,6 +236,9 @@ bool flight_is_malformed(const struct connection *connection);
 void flight_add(struct connection *connection, size_t bytes);
 /* Like flight_add for a response whose size changes. It replaces the previous count. */
 void flight_set_unsent(struct connection *connection, size_t bytes);
+/* Replaces CONNECTION_READER_MS for this response. The connection closes afterwards, so that the timeout also
+ * covers the bytes that are still in the kernel, and applies to no other request. */
+void flight_set_reader_timeout(h2o_req_t *req, unsigned ms);
 
 /* --- http_records.c --- */
 

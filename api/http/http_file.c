@@ -6,7 +6,6 @@
 #include "api/call/backup_piece.h"
 
 #include <linux/sockios.h>
-#include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -110,15 +109,6 @@ static void send_next(h2o_generator_t *generator, h2o_req_t *req)
     heap_set(&http_thread.backup_pauses, &body->pause, loop_now_ms(body->loop) + PAUSE_MS);
 }
 
-/* The connection is closed after the backup, so that the long timeout also covers the bytes that are still
- * in the kernel, and applies to no other request. */
-static void extend_read_timeout(h2o_req_t *req)
-{
-    int fd = h2o_socket_get_fd(connection_of(req)->socket);
-    setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){READER_MS}, sizeof(unsigned));
-    req->http1_is_persistent = 0;
-}
-
 void file_send(struct loop *loop, h2o_req_t *req, const struct exchange *exchange, struct call *call)
 {
     struct file_body *body = h2o_mem_alloc_shared(&req->pool, sizeof *body, close_file);
@@ -138,7 +128,7 @@ void file_send(struct loop *loop, h2o_req_t *req, const struct exchange *exchang
     if (head_only)
         backup_report_sent(exchange, 0);
     else
-        extend_read_timeout(req);
+        flight_set_reader_timeout(req, READER_MS);
     send_head(loop, req, &reply, body->size, &body->generator);
     if (head_only)
         flight_send(connection_of(req), req, NULL, 0, H2O_SEND_STATE_FINAL);

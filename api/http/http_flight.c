@@ -17,6 +17,7 @@
 #include "base/resource.h"
 
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -268,6 +269,12 @@ static bool is_idle(const struct connection *connection)
     return is_reading(connection) && socket->input->size <= EMPTY_LINE &&
            !secure_has_partial_record(connection) &&
            recv(h2o_socket_get_fd(connection->socket), &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0;
+}
+
+void flight_set_reader_timeout(h2o_req_t *req, unsigned ms)
+{
+    setsockopt(h2o_socket_get_fd(connection_of(req)->socket), IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
+    req->http1_is_persistent = 0;
 }
 
 /* The kernel disconnects a TCP client that does not read (TCP_USER_TIMEOUT), but not a client on a Unix

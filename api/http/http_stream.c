@@ -2,6 +2,10 @@
  * Queueing and flow control are in api/call/stream_queue.c. */
 #include "api/http/http.h"
 
+/* A client that gets no keepalive for this long has passed its deadline. Each further one would only delay the
+ * next holder, because the node must assume that it arrived. */
+enum { HOLDER_SILENCE_MS = 6500 };
+
 static struct reply stream_reply(enum stream_form form)
 {
     return (struct reply){.status = 200, .type = stream_encoders[form].content_type, .live = true};
@@ -24,6 +28,8 @@ static void start_response(struct request *request)
 {
     struct reply reply = stream_reply(form_of(request));
     reply.warning = request->warning;
+    if (request->exchange.operation->flags & OPERATION_WAITS)
+        flight_set_reader_timeout(request->req, HOLDER_SILENCE_MS);
     request->generator = (h2o_generator_t){on_proceed, NULL};
     send_head(request->connection->loop, request->req, &reply, SIZE_MAX, &request->generator);
 }
