@@ -8,6 +8,7 @@
  * With `period`, wall-clock time is divided into fixed periods. A request belongs to the period in which it
  * arrived, however long it waits or works, and finished work reopens at the end of that period. */
 #include "base/check.h"
+#include "base/min_max.h"
 #include "coord/access/access.h"
 #include "coord/grant/blocked_request.h"
 #include "coord/grant/former.h"
@@ -25,7 +26,8 @@ enum {
     ONCE_FAIL_CODE = 242,
     ONCE_GET_CODE = 244,
     ONCE_RESULT_MAX = 4096,
-    ONCE_KEPT_MAX = 10000
+    ONCE_KEPT_MAX = 10000,
+    ONCE_EARLY_MS = 30 * 1000
 };
 enum once_event { ONCE_BEGUN = 1, ONCE_COMPLETED, ONCE_FAILED, ONCE_ABANDONED, ONCE_REOPENED };
 enum once_state { ONCE_OPEN = 1, ONCE_RUNNING, ONCE_DONE, ONCE_LOST };
@@ -146,7 +148,7 @@ static void load(struct apply *apply, struct slice name, struct once *once)
 struct begin_args {
     struct slice name, owner;
     uint64_t ttl_ms, lease, wait_ms, window_ms, period_ms;
-    uint64_t arrived_ms; /* With `period`, the wall-clock time at which the request was first applied. */
+    uint64_t arrived_ms; /* With `period`, the wall-clock time for which the request counts. */
     bool at_most_once;
 };
 static const struct field begin_fields[] = {
@@ -164,9 +166,12 @@ static const struct field begin_fields[] = {
     FIELD(7, BOOL, begin_args, at_most_once, "at_most_once",
           .about = "If true and the lease ends before completion, the work becomes `lost` and no other "
                    "client repeats it. Otherwise another client may take over."),
-    FIELD(8, DURATION, begin_args, period_ms, "period", .level = 5, .min = 1, .max = SIMPLE_DURATION_MAX_MS,
-          .about = "Allows the work once in each period of this length. Periods are aligned to the Unix "
-                   "epoch, so a period of 1d starts at midnight UTC. Cannot be combined with `window`."),
+    FIELD(
+        8, DURATION, begin_args, period_ms, "period", .level = 5, .min = 1, .max = SIMPLE_DURATION_MAX_MS,
+        .about =
+            "Allows the work once in each period of this length. Periods are aligned to the Unix "
+            "epoch, so a period of 1d starts at midnight UTC. A request in the last 30 seconds of a period, "
+            "but at most in its last tenth, counts for the next one. Cannot be combined with `window`."),
     FIELD(9, UINT, begin_args, arrived_ms, "arrived", .level = 5, .flags = FIELD_HIDDEN),
 };
 static const struct record begin_record = RECORD("once_begin", begin_args, begin_fields);
@@ -198,6 +203,13 @@ static void grant(struct apply *apply, struct once *once, const struct begin_arg
     simple_answer(apply, &kind, OUTCOME_CREATED, once);
 }
 
+/* Cron fires exactly when a period starts, so a host whose clock is slightly fast means the next period. */
+static uint64_t arrival_ms(struct apply *apply, uint64_t period_ms)
+{
+    bool allows_skew = rule_holds(apply, RULE_RIGHTS_OUTLIVE_EXPIRY);
+    return wall_time_ms(apply) + (allows_skew ? lesser(ONCE_EARLY_MS, period_ms / 10) : 0);
+}
+
 /* The fencing token is the index of the log entry, so one entry can grant the same work only once. */
 static void begin(struct apply *apply, const void *arguments)
 {
@@ -209,7 +221,7 @@ static void begin(struct apply *apply, const void *arguments)
         return;
     }
     if (!object_lease_admits(apply, args.lease, args.ttl_ms)) return;
-    if (args.period_ms && !apply->blocked_request) args.arrived_ms = wall_time_ms(apply);
+    if (args.period_ms && !apply->blocked_request) args.arrived_ms = arrival_ms(apply, args.period_ms);
     load(apply, args.name, &once);
     /* A job that starts right at the beginning of a period can reach the log before the timer does. */
     if (once.period_timer_ms && args.arrived_ms >= once.period_timer_ms) reopen(apply, &once);
