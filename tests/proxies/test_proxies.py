@@ -7,6 +7,7 @@ from fcntl import ioctl
 
 import pytest
 
+from tests.clients.relay import LOSE, Relay, first
 from tests.proxies.conftest import need, site
 from tests.proxies.proxy import Proxy
 from tests.support.cluster import free_ports
@@ -177,3 +178,13 @@ def test_an_unreachable_client_that_gets_keepalives_leaves_the_queue(name, tmp_p
             outer = begin(client)
             with outer, network.losing("127.1.1.1"):
                 until(lambda: not look(node)["waiter_count"], "it has left the queue", limit_s=20, pause_s=0.1)
+
+
+@pytest.mark.parametrize("block, prefix", [(0, ""), (1, "/coordd")])
+def test_a_write_that_nginx_resends_is_applied_once(node, tmp_path, block, prefix):
+    need("nginx")
+    with Relay(node.port, first(LOSE)) as relay:
+        configuration = site("nginx", *[relay.listener.getsockname()[1]] * 3, block=block)
+        with Proxy("nginx", tmp_path / "nginx", configuration) as proxy:
+            status, headers, _ = ask(proxy, "PUT", f"{prefix}/v1/kv/a", "1")
+    assert (len(relay.matching("/kv/a")), status, headers["Idempotency-Replayed"]) == (2, 201, "true")
