@@ -133,7 +133,7 @@ def test_the_service(machines):
     machine.boot()
     until(held, "the lock has outlived the restart", 120, 0.1)
 
-    machine("systemctl", "enable", "--now", "coordd-backup.timer")
+    assert machine("systemctl", "is-active", "coordd-backup.timer").strip() == "active"
     machine("timeout", "120", "systemctl", "start", "coordd-backup.service")
     assert ".backup" in machine("ls", "/var/lib/coordd-backups/")
 
