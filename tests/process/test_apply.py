@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.clients.relay import PASS, Relay, Request
+from tests.clients.relay import LOSE, PASS, Relay, Request, first, response, success
 from tests.support.access import ADMIN, ask, make_token
 from tests.support.node import Node, binary
 
@@ -388,3 +388,71 @@ def test_only_an_oversized_file_is_rejected(site: Site, tmp_path: Path, limit: s
         done = subprocess.run(["prlimit", f"{limit}={256 << 20}", binary(), "apply", str(path), "--endpoints",
                                f"http://127.0.0.1:{site.node.port}"], capture_output=True, text=True, timeout=120, check=False)
         assert (done.returncode, "available memory" in done.stderr) == ((0, False) if fits else (2, True)), done.stderr
+
+
+def many_objects(count: int) -> str:
+    """Returns a file with that many objects of each kind."""
+    names = [f"é/{number}" for number in range(count)]
+    return json.dumps({
+        "queues": {name: {"max_attempts": 100 + number} for number, name in enumerate(names)},
+        "schedules": {name: {"queue": "q", "every": "1d", "payload": 10 ** 30 + number} for number, name in enumerate(names)},
+        "groups": {name: {} for name in names},
+        "quotas": {f"q{number}": {"paths": [f"/kv/{number}/*"], "max_bytes": 9} for number in range(count)},
+        "policies": {f"p{number}": {"rules": [{"path": f"/kv/{number}", "may": ["read"]}]} for number in range(count)}})
+
+
+@pytest.mark.parametrize("options", [OWNER, ()])
+def test_requests_are_shared_by_many_objects(site: Site, options: tuple[str, ...]) -> None:
+    text = many_objects(80)
+    with Relay(site.node.port) as relay:
+        site.relay_url = relay.url
+        for file, summary in ((text, "400 changed, 0"), (text, "0 changed, 400"), (many_objects(1), "395 changed, 5")):
+            relay.requests.clear()
+            assert site.apply(file, *options, "--prune", "*").endswith(summary + " unchanged\n")
+            assert len(relay.requests) < 40
+            relay.requests.clear()
+            assert json.loads(site.export()) == json.loads(file)
+            assert len(relay.requests) < 20
+
+
+@pytest.mark.parametrize("failure", [LOSE, response(503, "overloaded", retryable=True), success({"responses": []}),
+                                     success({"responses": [{"status": 503, "body": {"code": "overloaded"}}] * 8}),
+                                     success({"responses": [{"status": 404, "body": {"code": "route_not_found"}}] * 8}),
+                                     success({"responses": [200] * 8})], ids=range(6))
+def test_the_reads_of_a_failed_batch_are_repeated(site: Site, failure: str | bytes) -> None:
+    text = many_objects(20)
+    site.apply(text)
+    with Relay(site.node.port, first(failure, "/batch")) as relay:
+        site.relay_url = relay.url
+        assert json.loads(site.export()) == json.loads(text)
+        assert len(json.loads(relay.matching("/batch")[0].body)["requests"]) == 8 and len(relay.requests) < 20
+
+
+def test_a_rate_limit_only_delays_the_reads(tmp_path: Path) -> None:
+    site = Site(tmp_path / "node", "--client-requests-per-second", "100")
+    text = json.dumps({"queues": {f"q{number}": {} for number in range(300)}})
+    with site.node:
+        site.apply(text)
+        assert json.loads(site.export())["queues"] == json.loads(text)["queues"]
+
+
+def test_one_denied_read_among_many_changes_nothing(tmp_path: Path) -> None:
+    (tmp_path / "admin").write_text(ADMIN)
+    site = Site(tmp_path / "node", "--admin-token-file", str(tmp_path / "admin"))
+    text = json.dumps({"queues": {name: {} for name in ("a1", "a2", "a3", "b1", "a4")}})
+    with site.node:
+        queues, records = ("/queues/a*", "read manage"), ("/kv/_coordd/apply/queues/a*", "read use")
+        site.token = make_token(site.node, "team", queues, records)
+        assert "/queues/b1" in site.apply(text, status=4)
+        message = site.apply(text, *OWNER, status=4)
+        assert "--owner needs read and use" in message and "/kv/_coordd/apply/queues/b1" in message
+        assert site.call("GET", "queues")["queues"] == []
+
+
+def test_an_ownership_record_is_read_before_its_object(site: Site) -> None:
+    """Otherwise a concurrent apply could leave a current record beside an outdated object, which no condition detects."""
+    with Relay(site.node.port) as relay:
+        site.relay_url = relay.url
+        site.apply("queues: {a: {}, b: {}, c: {}, d: {}}", *OWNER)
+        batches = [{item["op"] for item in json.loads(request.body)["requests"]} for request in relay.matching("/batch")]
+        assert batches == [{"kv.get"}, {"queue.get"}]

@@ -4,14 +4,15 @@ import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.clients.relay import Relay
 from tests.support.client import ended
 from tests.support.node import Node, until
 
 Client = Callable[..., subprocess.Popen[str]]
 
 
-def workers(client: Client) -> list[list[str]]:
-    code, out, error = ended(client("top"))
+def workers(client: Client, *options: str) -> list[list[str]]:
+    code, out, error = ended(client("top", *options))
     assert code == 0, error
     table = out.partition("\nWORKER ")[2].partition("\n\n")[0]
     return [line.split()[:3] for line in table.splitlines()[1:]]
@@ -38,3 +39,12 @@ def test_the_workers_of_every_page_are_shown(node: Node, client: Client) -> None
         assert node.request("POST", "/v1/queues/q/tasks", [{"payload": 1}] * len(claims))[0] < 300
         assert node.request("POST", "/v1/txn", {"then": claims})[0] == 200
     assert workers(client) == [[name, "q", "working"] for name in names]
+
+
+def test_many_queues_share_their_requests(node: Node, client: Client) -> None:
+    names = [f"q/{number:03}" for number in range(100)]
+    for operation in ({"op": "queue.enqueue", "payload": 1}, {"op": "queue.claim", "worker": "w", "ttl": "1h"}):
+        assert node.request("POST", "/v1/txn", {"then": [{**operation, "queue": name} for name in names]})[0] == 200
+    with Relay(node.port) as relay:
+        assert workers(client, "--endpoints", relay.url) == [["w", name, "working"] for name in names]
+        assert len(relay.requests) < 20

@@ -99,8 +99,7 @@ int apply_command(int argc, char **argv)
     declarations_free(&files.declarations);
     buffer_free(&plan.changes);
     buffer_free(&plan.renewals);
-    response_free(&objects.response);
-    if (objects.client) client_close(objects.client);
+    objects_close(&objects);
     arena_free(&arena);
     return code;
 }

@@ -77,8 +77,7 @@ static int export_settings(struct cli_args *args)
         code = EXIT_REJECTED;
     }
     buffer_free(&file);
-    response_free(&objects.response);
-    client_close(objects.client);
+    objects_close(&objects);
     arena_free(&arena);
     return code;
 }

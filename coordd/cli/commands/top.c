@@ -2,6 +2,7 @@
 #include "base/units.h"
 #include "coord/codec/time_text.h"
 #include "coordd/cli/http/events.h"
+#include "coordd/cli/http/read_queue.h"
 #include "coordd/cli/cli_args.h"
 #include "coordd/cli/commands/lists.h"
 #include "coordd/cli/commands/status.h"
@@ -89,16 +90,13 @@ static json_int_t worker_rank(const json_t *worker)
     return strcmp(state, "waiting") == 0 ? INT64_MAX / 2 : (json_int_t)since_ms;
 }
 
-static bool add_workers(struct client *client, json_t *queue, json_t *rows, struct response *page)
+/* The queue's first page is the next response of `reads`. */
+static bool add_workers(struct client *client, struct read_queue *reads, json_t *queue, json_t *rows,
+                        struct response *page)
 {
     struct buffer target = {0};
-    const char *cursor = "";
-    bool done;
-    do {
-        target.size = 0;
-        target_add(&target, "/v1/queues/%s/workers?limit=1000", json_string_value(queue));
-        if (*cursor) target_add(&target, "&cursor=%s", cursor);
-        done = client_send(client, &(struct request){.target = target_text(&target)}, page);
+    bool done = read_queue_next(reads, client, page);
+    while (done) {
         const json_t *workers = json_object_get(page->json, "workers");
         for (size_t i = 0; i < json_array_size(workers); i++) {
             json_t *worker = json_array_get(workers, i);
@@ -106,8 +104,12 @@ static bool add_workers(struct client *client, json_t *queue, json_t *rows, stru
             json_object_set_new(worker, "rank", json_integer(worker_rank(worker)));
             json_array_append(rows, worker);
         }
-        cursor = response_string(page, "cursor");
-    } while (done && *cursor);
+        const char *cursor = response_string(page, "cursor");
+        if (!*cursor) break;
+        target.size = 0;
+        target_add(&target, "/v1/queues/%s/workers?limit=1000&cursor=%s", json_string_value(queue), cursor);
+        done = client_send(client, &(struct request){.target = target_text(&target)}, page);
+    }
     buffer_free(&target);
     return done || page->status == 404; /* The queue was deleted in the meantime. */
 }
@@ -125,12 +127,21 @@ static json_t *fetch_workers(struct client *client, json_t *queues, size_t max_q
         json_object_set_new(queue, "load", json_integer(load));
     }
     sort(&(struct list){.order = "load"}, queues, max_queues);
-    for (size_t i = 0; i < json_array_size(queues) && (!max_queues || i < max_queues); i++) {
-        json_t *name = json_object_get(json_array_get(queues, i), "queue");
-        if (!json_is_string(name) || add_workers(client, name, rows, response)) continue;
-        json_decref(rows);
-        return NULL;
+    size_t count = max_queues ? lesser(max_queues, json_array_size(queues)) : json_array_size(queues);
+    struct read_queue reads = {0};
+    for (size_t i = 0; i < count; i++) {
+        const char *name = json_string_value(json_object_get(json_array_get(queues, i), "queue"));
+        if (name)
+            read_queue_add(&reads,
+                           (struct queued_read){"queue.list_workers", slice_text(name), "limit", "1000"});
     }
+    for (size_t i = 0; rows && i < count; i++) {
+        json_t *name = json_object_get(json_array_get(queues, i), "queue");
+        if (!json_is_string(name) || add_workers(client, &reads, name, rows, response)) continue;
+        json_decref(rows);
+        rows = NULL;
+    }
+    read_queue_free(&reads);
     return rows;
 }
 

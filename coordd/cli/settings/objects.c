@@ -19,29 +19,49 @@ const struct operation *section_operation(enum section section, const char *verb
     return operation_by_name(slice_text(name));
 }
 
+void objects_close(struct objects *objects)
+{
+    read_queue_free(&objects->reads);
+    response_free(&objects->response);
+    client_close(objects->client);
+}
+
+static bool check_json(struct response *response)
+{
+    if (json_is_object(response->json)) return true;
+    snprintf(response->reason, sizeof response->reason, "the response is not a JSON object");
+    return false;
+}
+
 bool objects_fetch(struct objects *objects, struct buffer *target)
 {
     struct response *response = &objects->response;
     bool found = client_send(objects->client, &(struct request){.target = target_text(target)}, response);
     buffer_free(target);
-    if (!found || json_is_object(response->json)) return found;
-    snprintf(response->reason, sizeof response->reason, "the response is not a JSON object");
-    return false;
+    return found && check_json(response);
 }
 
-bool objects_get(struct objects *objects, enum section section, struct slice name, struct slice *view)
+void objects_request(struct objects *objects, enum section section, struct slice name)
 {
-    struct buffer target = {0};
-    bool overrides = section == SECTION_QUEUES;
-    buffer_printf(&target, "%s/", section_operation(section, "list")->path);
-    target_add_bytes(&target, name);
-    if (overrides) buffer_add_text(&target, "?overrides=true");
+    const char *option = section == SECTION_QUEUES ? "overrides" : NULL;
+    read_queue_add(&objects->reads,
+                   (struct queued_read){section_operation(section, "get")->name, name, option, "true"});
+}
+
+bool objects_take_response(struct objects *objects)
+{
+    struct response *response = &objects->response;
+    if (read_queue_next(&objects->reads, objects->client, response)) return check_json(response);
+    return response->status == 404 && response_is_rejection(response);
+}
+
+bool objects_take(struct objects *objects, struct slice *view)
+{
     *view = (struct slice){0};
-    if (objects_fetch(objects, &target)) {
+    if (!objects_take_response(objects)) return false;
+    if (objects->response.status != 404)
         *view = arena_copy(objects->arena, json_trim(buffer_slice(&objects->response.body)));
-        return true;
-    }
-    return objects->response.status == 404 && response_is_rejection(&objects->response);
+    return true;
 }
 
 static void add_names(struct objects *objects, enum section section, struct buffer *names)
@@ -126,12 +146,14 @@ bool objects_export(struct objects *objects, const char *prefix, struct buffer *
         }
         size_t count = 0;
         buffer_printf(out, "%s\n  \"%s\": {", sections++ ? "," : "{", section_names[section].plural);
+        const struct slice *name = names.items;
+        for (size_t i = 0; i < names.count; i++) objects_request(objects, section, name[i]);
         for (size_t i = 0; i < names.count; i++) {
-            struct slice name = ((const struct slice *)names.items)[i], view;
-            if (!objects_get(objects, section, name, &view)) return false;
+            struct slice view;
+            if (!objects_take(objects, &view)) return false;
             if (!view.size) continue;
             buffer_add_text(out, count++ ? ",\n    " : "\n    ");
-            export_object(objects, section, name, view, out);
+            export_object(objects, section, name[i], view, out);
         }
         buffer_add_text(out, count ? "\n  }" : "}");
     }

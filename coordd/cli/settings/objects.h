@@ -4,6 +4,7 @@
 
 #include "coord/operation.h"
 #include "coordd/cli/cli_args.h"
+#include "coordd/cli/http/read_queue.h"
 
 /* Changes are applied in this order. A quota may have to grow first, and a policy may end the caller's rights. */
 enum section {
@@ -18,22 +19,30 @@ struct section_names {
     const char *plural, *singular;
 };
 extern const struct section_names section_names[SECTIONS];
-/* `verb` is "put", "delete" or "list". The first argument of a put or a delete is the object's name. */
+/* `verb` is "get", "put", "delete" or "list". The first argument of a put or a delete is the object's name. */
 const struct operation *section_operation(enum section section, const char *verb);
 
 struct objects {
     struct cli_args *args;
     struct client *client;
     struct arena *arena;
+    struct read_queue reads;
     struct response response;
 };
+
+/* Closes the client, and frees everything but the arena. */
+void objects_close(struct objects *objects);
+/* Adds the read of an object to `reads`. */
+void objects_request(struct objects *objects, enum section section, struct slice name);
 
 /* These return false if a request has failed, and `response` then has the cause. */
 
 /* Sends a GET whose response must be a JSON object, and frees the target. */
 bool objects_fetch(struct objects *objects, struct buffer *target);
-/* Sets *view to the response to a GET, or to an empty slice if the object does not exist. */
-bool objects_get(struct objects *objects, enum section section, struct slice name, struct slice *view);
+/* Takes the next response of `reads`. Its status is 404 if the object or key does not exist. */
+bool objects_take_response(struct objects *objects);
+/* Sets *view to the next requested object, or to an empty slice if that does not exist. */
+bool objects_take(struct objects *objects, struct slice *view);
 /* Lists the names (struct slice) with this prefix, except for etcd roles, which only the etcd API can change. */
 bool objects_list(struct objects *objects, enum section section, const char *prefix, struct list *names);
 /* Appends a file that declares all objects whose names have this prefix. */

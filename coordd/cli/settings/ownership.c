@@ -38,19 +38,20 @@ static struct slice key_for(struct arena *arena, enum section section, struct sl
     return arena_printf(arena, OWNERSHIP_PREFIX "%s/%.*s", section_names[section].plural, SLICE_ARGS(name));
 }
 
-bool ownership_get(struct objects *objects, enum section section, struct slice name, struct ownership *record)
+void ownership_request(struct objects *objects, enum section section, struct slice name,
+                       struct ownership *record)
 {
-    struct buffer target = {0};
     *record = (struct ownership){.key = key_for(objects->arena, section, name)};
-    buffer_add_text(&target, "/v1/kv/");
-    target_add_bytes(&target, record->key);
-    if (objects_fetch(objects, &target)) {
-        parse(objects->arena, objects->response.json, record);
-        return true;
-    }
+    read_queue_add(&objects->reads, (struct queued_read){.operation = "kv.get", .name = record->key});
+}
+
+bool ownership_take(struct objects *objects, struct ownership *record)
+{
+    bool read = objects_take_response(objects);
+    if (read && objects->response.status != 404) parse(objects->arena, objects->response.json, record);
     if (objects->response.status == 403)
         cli_message(objects->args, "--owner needs read and use on its records in /kv/" OWNERSHIP_PREFIX "*");
-    return objects->response.status == 404 && response_is_rejection(&objects->response);
+    return read;
 }
 
 bool ownership_list(struct objects *objects, enum section section, const char *prefix, const char *owner,

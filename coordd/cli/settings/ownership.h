@@ -14,9 +14,14 @@ struct ownership {
     struct slice settings; /* A JSON array with the names of the settings that the owner last applied. */
 };
 
+/* Sets the record's key, and adds its read to objects->reads. */
+void ownership_request(struct objects *objects, enum section section, struct slice name,
+                       struct ownership *record);
+
 /* These return false if a request has failed. */
-bool ownership_get(struct objects *objects, enum section section, struct slice name,
-                   struct ownership *record);
+
+/* Completes the record that was requested next. */
+bool ownership_take(struct objects *objects, struct ownership *record);
 /* Appends the names (struct slice) of the owner's objects that have this prefix. */
 bool ownership_list(struct objects *objects, enum section section, const char *prefix, const char *owner,
                     struct buffer *names);

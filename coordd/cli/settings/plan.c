@@ -212,16 +212,11 @@ static void compare(struct plan *plan, struct objects *objects, struct plan_step
     buffer_free(&report);
 }
 
-static bool declare(struct plan *plan, struct objects *objects, enum section section,
-                    const struct declaration *declaration)
+static bool declare(struct plan *plan, struct objects *objects, struct plan_step step, struct slice view)
 {
-    const struct document_value *source = declaration->source;
-    struct plan_step step = {
-        .section = section, .name = source->key, .body = source->json, .declaration = declaration};
+    enum section section = step.section;
+    const struct declaration *declaration = step.declaration;
     struct declaration merged = *declaration;
-    struct slice view;
-    if (plan->owner && !ownership_get(objects, section, step.name, &step.record)) return false;
-    if (!objects_get(objects, section, step.name, &view)) return false;
     if (plan->owner && !(check_owner(plan, &step) && merge(objects->arena, &step, view, &merged))) {
         plan->blocked = true;
         return true;
@@ -255,14 +250,10 @@ static const char *protection(struct arena *arena, enum section section, struct 
                                                                                 : NULL;
 }
 
-static bool prune_object(struct plan *plan, struct objects *objects, enum section section, struct slice name)
+static void prune(struct plan *plan, struct objects *objects, struct plan_step step, struct slice view)
 {
-    struct slice view;
-    struct plan_step step = {.section = section, .deletes = true, .name = name};
-    if (plan->owner && !ownership_get(objects, section, name, &step.record)) return false;
-    if (plan->owner && !slice_is(step.record.owner, plan->owner)) return true;
-    if (!objects_get(objects, section, name, &view)) return false;
-    if (!view.size && !plan->owner) return true;
+    enum section section = step.section;
+    if (!view.size && !plan->owner) return;
     step.record_only = !view.size;
     if (view.size) step.body = objects_body(objects->arena, section, view);
     plan->schedules_deleted += section == SECTION_SCHEDULES && view.size;
@@ -274,16 +265,17 @@ static bool prune_object(struct plan *plan, struct objects *objects, enum sectio
     if (why && !plan->force) {
         cli_message(objects->args,
                     "cannot prune the %s %.*s, which %s; declare it in the file, or add --force",
-                    section_names[section].singular, SLICE_ARGS(name), why);
+                    section_names[section].singular, SLICE_ARGS(step.name), why);
         plan->blocked = true;
     }
     add_change(plan, objects->arena, step, &report);
     buffer_free(&report);
-    return true;
 }
 
-static bool prune(struct plan *plan, struct objects *objects, const struct declarations *declarations,
-                  enum section section)
+/* Appends a step for each object that may have to be pruned. */
+static bool list_undeclared(const struct plan *plan, struct objects *objects,
+                            const struct declarations *declarations, enum section section,
+                            struct buffer *steps)
 {
     struct map used = {0};
     for (enum section other = 0; other < SECTIONS; other++)
@@ -305,7 +297,8 @@ static bool prune(struct plan *plan, struct objects *objects, const struct decla
     }
     for (size_t i = 0; read && i < names.count; i++) {
         struct slice name = ((const struct slice *)names.items)[i];
-        if (!map_get(&used, blake2b_number(name) | 1)) read = prune_object(plan, objects, section, name);
+        struct plan_step step = {.section = section, .deletes = true, .name = name};
+        if (!map_get(&used, blake2b_number(name) | 1)) buffer_add(steps, &step, sizeof step);
     }
     buffer_free(&owned);
     map_free(&used);
@@ -313,6 +306,55 @@ static bool prune(struct plan *plan, struct objects *objects, const struct decla
 }
 
 /* --- the whole plan --- */
+
+static bool read_records(struct objects *objects, struct plan_step *steps, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        ownership_request(objects, steps[i].section, steps[i].name, &steps[i].record);
+    for (size_t i = 0; i < count; i++)
+        if (!ownership_take(objects, &steps[i].record)) return false;
+    return true;
+}
+
+/* An object can change its owner after it was listed. */
+static bool is_spared(const struct plan *plan, const struct plan_step *step)
+{
+    return step->deletes && plan->owner && !slice_is(step->record.owner, plan->owner);
+}
+
+/* The records are read before the objects, so that the condition on a record detects any apply since either read. */
+static bool decide(struct plan *plan, struct objects *objects, struct plan_step *steps, size_t count)
+{
+    if (plan->owner && !read_records(objects, steps, count)) return false;
+    for (size_t i = 0; i < count; i++)
+        if (!is_spared(plan, &steps[i])) objects_request(objects, steps[i].section, steps[i].name);
+    for (size_t i = 0; i < count; i++) {
+        struct slice view;
+        if (is_spared(plan, &steps[i])) continue;
+        if (!objects_take(objects, &view)) return false;
+        if (steps[i].deletes)
+            prune(plan, objects, steps[i], view);
+        else if (!declare(plan, objects, steps[i], view))
+            return false;
+    }
+    return true;
+}
+
+static bool plan_section(struct plan *plan, struct objects *objects, const struct declarations *declarations,
+                         enum section section)
+{
+    struct buffer steps = {0};
+    bool prunes = plan->prune && (plan->owner || declarations->has_section[section]);
+    bool read = !prunes || list_undeclared(plan, objects, declarations, section, &steps);
+    for (const struct declaration *each = declarations->first[section]; each; each = each->next) {
+        struct plan_step step = {
+            .section = section, .name = each->source->key, .body = each->source->json, .declaration = each};
+        buffer_add(&steps, &step, sizeof step);
+    }
+    read = read && decide(plan, objects, (void *)steps.data, steps.size / sizeof(struct plan_step));
+    buffer_free(&steps);
+    return read;
+}
 
 /* Only schedules have a maximum count. A rehearsal cannot check it, because it rolls each transaction back. */
 static bool check_schedule_count(struct plan *plan, const struct objects *objects, size_t count)
@@ -329,12 +371,8 @@ static bool check_schedule_count(struct plan *plan, const struct objects *object
 bool plan_build(struct plan *plan, struct objects *objects, const struct declarations *declarations)
 {
     if (!check_schedule_count(plan, objects, declarations->by_name[SECTION_SCHEDULES].count)) return true;
-    for (enum section section = 0; section < SECTIONS; section++) {
-        bool prunes = plan->prune && (plan->owner || declarations->has_section[section]);
-        if (prunes && !prune(plan, objects, declarations, section)) return false;
-        for (const struct declaration *each = declarations->first[section]; each; each = each->next)
-            if (!declare(plan, objects, section, each)) return false;
-    }
+    for (enum section section = 0; section < SECTIONS; section++)
+        if (!plan_section(plan, objects, declarations, section)) return false;
     if (plan->schedules_created <= plan->schedules_deleted) return true;
     struct list existing;
     if (!objects_list(objects, SECTION_SCHEDULES, "", &existing)) return objects->response.status == 403;
