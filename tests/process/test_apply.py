@@ -456,3 +456,15 @@ def test_an_ownership_record_is_read_before_its_object(site: Site) -> None:
         site.apply("queues: {a: {}, b: {}, c: {}, d: {}}", *OWNER)
         batches = [{item["op"] for item in json.loads(request.body)["requests"]} for request in relay.matching("/batch")]
         assert batches == [{"kv.get"}, {"queue.get"}]
+
+
+def test_a_doubtful_value_is_reported_once(site: Site) -> None:
+    text = "queues:\n  a: {}\n  b:\n    max_attempts: 3\n    retain_done: 600\n  c: {retain_done: 700}"
+    for options in ((), OWNER, ("--diff",)):
+        message = site.apply(text, *options, status=2)
+        assert message.count("600s") == 1 and "-:5: queue b: retain_done needs a unit" in message, message
+        assert message.count("700s") == 1 and "-:6: warning: queue c: retain_done needs a unit" in message, message
+    assert site.apply(text + "\n  d: {dedupe: 1}", status=2).count("600s") == 1
+    site.apply(text.replace("00", "00ms"))
+    for options in ((), ("--diff",)):
+        assert site.apply(text, *options).count("-:5: warning: queue b: retain_done needs a unit") == 1

@@ -75,9 +75,9 @@ static int run(struct objects *objects, struct files *files, struct plan *plan)
     objects->client = cli_client(args);
     if (!objects->client) return EXIT_NO_RESPONSE;
     if (!plan_build(plan, objects, &files->declarations)) return cli_failed(args, &objects->response);
-    if (cli_option(args, "diff")) return transactions_preview(plan, objects);
+    if (cli_option(args, "diff")) return transactions_preview(plan, objects, &files->declarations);
     memory_guard_end();
-    int code = transactions_commit(plan, objects);
+    int code = transactions_commit(plan, objects, &files->declarations);
     if (code == EXIT_DONE) printf("%zu changed, %zu unchanged\n", plan->changed, plan->unchanged);
     return code;
 }
@@ -92,6 +92,7 @@ int apply_command(int argc, char **argv)
     struct plan plan = {0};
     struct files files = {.args = &args, .arena = &arena};
     code = run(&objects, &files, &plan);
+    declarations_report_doubts(&files.declarations, NULL, (struct slice){0});
     if (cli_option(&args, "diff")) { /* As with diff(1), status 1 means only that there are differences. */
         if (code == EXIT_REJECTED) code = EXIT_USAGE;
         if (code == EXIT_DONE && plan.changed) code = EXIT_REJECTED;

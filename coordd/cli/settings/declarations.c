@@ -69,9 +69,7 @@ bool declaration_parse(enum section section, struct declaration *declaration, bo
     if (problem.warning.size && prints_warning)
         document_report(document, source->line, "warning: %.*s: %.*s", SLICE_ARGS(label),
                         SLICE_ARGS(problem.warning));
-    for (const struct doubt *doubt = problem.doubts.first; doubt && prints_warning; doubt = doubt->link.next)
-        document_report(document, line_of(source, doubt->path), "warning: %.*s: %.*s", SLICE_ARGS(label),
-                        SLICE_ARGS(doubt->detail)); /* The node rejects it unless the setting is unchanged. */
+    declaration->doubts = problem.doubts.first;
     declaration->put = argument.setting;
     return true;
 }
@@ -134,6 +132,22 @@ bool declarations_read(const struct document *document, struct declarations *dec
     for (const struct document_value *root = document->root; root; root = root->next)
         if (!read_root(document, root, declarations)) return false;
     return true;
+}
+
+bool declarations_report_doubts(struct declarations *declarations, const struct declaration *rejected,
+                                struct slice path)
+{
+    bool found = false;
+    for (enum section section = 0; section < SECTIONS; section++)
+        for (struct declaration *each = declarations->first[section]; each; each = each->next)
+            for (; each->doubts; each->doubts = each->doubts->link.next) {
+                bool is_error = each == rejected && slice_equal(each->doubts->path, path);
+                document_report(each->document, line_of(each->source, each->doubts->path), "%s%s %.*s: %.*s",
+                                is_error ? "" : "warning: ", section_names[section].singular,
+                                SLICE_ARGS(each->source->key), SLICE_ARGS(each->doubts->detail));
+                found |= is_error;
+            }
+    return found;
 }
 
 void declarations_free(struct declarations *declarations)

@@ -10,6 +10,7 @@ struct declaration {
     const struct document *document;
     const struct document_value *source; /* Its key is the object's name. */
     struct setting put;                  /* The parsed arguments of its PUT. */
+    const struct doubt *doubts; /* Its probable mistakes that have not been reported (api/call/doubt.h). */
     struct declaration *next;
 };
 
@@ -22,6 +23,11 @@ struct declarations {
 
 /* Adds the objects of a file. Prints the first error of each invalid object, and returns false if there is any. */
 bool declarations_read(const struct document *document, struct declarations *declarations);
+/* Prints the doubts that have not been reported. They wait for the cluster, which rejects a doubtful value unless the
+ * setting already has it. The one at `path` in `rejected` is an error, and the result says whether it was found. All
+ * others are warnings. `rejected` may be NULL. */
+bool declarations_report_doubts(struct declarations *declarations, const struct declaration *rejected,
+                                struct slice path);
 void declarations_free(struct declarations *declarations);
 /* Whether the object specifies this argument of its PUT. */
 bool declaration_sets(const struct declaration *declaration, const struct field *field);

@@ -1,6 +1,7 @@
 #include "coordd/cli/settings/transactions.h"
 
 #include "coord/access/configuration_rights.h"
+#include "coord/codec/number_text.h"
 #include "coordd/cli/table.h"
 
 #include <jansson.h>
@@ -11,6 +12,7 @@ enum { BATCH_STEPS = 200, BATCH_BYTES = 512 * 1024 };
 struct batches {
     struct objects *objects;
     const struct plan *plan;
+    struct declarations *declarations;
     size_t count;      /* The number of steps to send. The renewals follow the changes. */
     size_t start, end; /* The steps of the current batch. */
     size_t steps_max;
@@ -64,15 +66,20 @@ static void add_step(const struct batches *batches, const struct plan_step *step
     buffer_add_text(body, step->deletes && can_force && batches->plan->force ? ",\"force\":true}" : "}");
 }
 
-/* Returns the step whose operation the response has rejected, or NULL if that operation follows all steps. */
-static const struct plan_step *failed_step(const struct batches *batches)
+/* Returns the step of an operation in the current batch, or NULL if that operation follows all steps. */
+static const struct plan_step *step_of_operation(const struct batches *batches, uint64_t position)
 {
-    uint64_t position = response_number(&batches->objects->response, "position"), count = 0;
+    uint64_t count = 0;
     for (size_t i = batches->start; i < batches->end; i++) {
         count += operation_count(step_at(batches->plan, i));
         if (position < count) return step_at(batches->plan, i);
     }
     return NULL;
+}
+
+static const struct plan_step *failed_step(const struct batches *batches)
+{
+    return step_of_operation(batches, response_number(&batches->objects->response, "position"));
 }
 
 /* A rehearsal ends with an operation whose condition cannot hold, so the cluster rolls the transaction back. That
@@ -153,12 +160,25 @@ static bool rehearse(struct batches *batches)
     return true;
 }
 
+/* Returns true if the cluster has rejected a doubtful value, in a field such as "then[2].backoff". */
+static bool report_doubts(const struct batches *batches)
+{
+    struct slice field = slice_text(response_string(&batches->objects->response, "field"));
+    const struct plan_step *step = NULL;
+    uint64_t position;
+    if (slice_is(slice_take_until(&field, '['), "then") &&
+        number_from_text(slice_take_until(&field, ']'), &position) && slice_take_any(&field, "."))
+        step = step_of_operation(batches, position);
+    return declarations_report_doubts(batches->declarations, step ? step->declaration : NULL, field);
+}
+
 static int report_failure(const struct batches *batches)
 {
     const struct response *response = &batches->objects->response;
     const char *code = json_string_value(table_value(response->json, "refused.0.code"));
     const char *detail = json_string_value(table_value(response->json, "refused.0.detail"));
     const struct plan_step *step = failed_step(batches);
+    if (report_doubts(batches)) return cli_exit_code(batches->objects->args, response);
     if (!code || !step) return cli_failed(batches->objects->args, response);
     const char *kind = section_names[step->section].singular;
     if (!detail) detail = code;
@@ -174,9 +194,10 @@ static int report_failure(const struct batches *batches)
     return strcmp(code, "senseless") == 0 ? EXIT_USAGE : EXIT_REJECTED;
 }
 
-int transactions_preview(const struct plan *plan, struct objects *objects)
+int transactions_preview(const struct plan *plan, struct objects *objects, struct declarations *declarations)
 {
-    struct batches batches = {objects, plan, count_of(&plan->changes), .steps_max = BATCH_STEPS};
+    struct batches batches = {objects, plan, declarations, count_of(&plan->changes),
+                              .steps_max = BATCH_STEPS};
     print_steps(&batches, 0, batches.count + count_of(&plan->renewals));
     if (plan->blocked) return EXIT_REJECTED;
     if (rehearse(&batches)) return EXIT_DONE;
@@ -185,10 +206,10 @@ int transactions_preview(const struct plan *plan, struct objects *objects)
     return EXIT_DONE;
 }
 
-int transactions_commit(const struct plan *plan, struct objects *objects)
+int transactions_commit(const struct plan *plan, struct objects *objects, struct declarations *declarations)
 {
-    struct batches batches = {objects, plan, count_of(&plan->changes) + count_of(&plan->renewals),
-                              .steps_max = BATCH_STEPS};
+    struct batches batches = {objects, plan, declarations,
+                              count_of(&plan->changes) + count_of(&plan->renewals), .steps_max = BATCH_STEPS};
     bool rehearsed = !plan->blocked && rehearse(&batches);
     if (rehearsed && send_all(&batches, false)) return EXIT_DONE;
     int code = plan->blocked ? EXIT_REJECTED : report_failure(&batches);

@@ -5,8 +5,8 @@
 #include "coordd/cli/settings/plan.h"
 
 /* Changes nothing. If the caller may make the changes, the cluster also checks that they would succeed. */
-int transactions_preview(const struct plan *plan, struct objects *objects);
+int transactions_preview(const struct plan *plan, struct objects *objects, struct declarations *declarations);
 /* Uses one transaction if the plan fits. It rehearses all transactions before it commits the first. */
-int transactions_commit(const struct plan *plan, struct objects *objects);
+int transactions_commit(const struct plan *plan, struct objects *objects, struct declarations *declarations);
 
 #endif
