@@ -19,6 +19,7 @@ from kombu.utils.url import maybe_sanitize_url, parse_url
 
 import coordd
 
+from . import _bulk as bulk
 from . import _large as large
 from ._chords import Chord
 from ._cluster import DURATION_MAX, connect
@@ -32,6 +33,7 @@ log = logging.getLogger("coordd")
 CHORD_TTL = 30 * 86400  # A chord deletes its keys when it finishes, so this affects only abandoned ones.
 ENDLESS_WAIT_OUTAGE = 30  # A wait without a timeout fails after an outage of this length.
 PROBES = 50  # How many other results of a group are checked after each wait for a slow one.
+READ_AHEAD = 8  # How many results are read while they arrive one by one.
 
 
 def _ttl(expires: float | None) -> float | None:
@@ -99,13 +101,12 @@ class Backend(KeyValueStoreBackend):
     def _key(self, key: str | bytes) -> str:
         return self._client.key(key if isinstance(key, str) else key.decode())
 
-    def _read(self, key: str) -> coordd.Entry | None:
-        entry = self._client.get(key)
+    def _unpack(self, entry: coordd.Entry | None) -> coordd.Entry | None:
         while entry and entry.value.startswith(large.MARK):
             try:
                 return replace(entry, value=large.unpack_result(self._client, entry.value))
             except large.MissingParts:  # The result has just been replaced, or is expiring.
-                latest = self._client.get(key)
+                latest = self._client.get(entry.key)
                 entry = None if latest == entry else latest
         return entry
 
@@ -130,13 +131,19 @@ class Backend(KeyValueStoreBackend):
         if entry:
             large.discard_result(client, entry.value)
 
-    def get(self, key: str | bytes) -> bytes | None:
+    def _promptly(self, function: Callable[..., T], *arguments: Any) -> T:
+        """A worker's main loop must not wait out an outage."""
         with within(FAILOVER if MainLoop.of_this_thread() else None, retries_only=True):
-            entry = self._read(self._key(key))
+            return function(*arguments)
+
+    def get(self, key: str | bytes) -> bytes | None:
+        entry = self._promptly(lambda: self._unpack(self._client.get(self._key(key))))
         return entry.value if entry else None
 
     def mget(self, keys: Iterable[str | bytes]) -> list[bytes | None]:
-        return [self._retrying(self.get, key) for key in keys]
+        attempt = partial(self._retrying, self._promptly)
+        entries = (attempt(self._unpack, each) for each in bulk.entries(self._client, map(self._key, keys), attempt))
+        return [entry.value if entry else None for entry in entries]
 
     def set(self, key: str | bytes, value: str | bytes) -> None:
         self._write(self._key(key), _checked(value), _ttl(self.expires))
@@ -204,24 +211,26 @@ class Backend(KeyValueStoreBackend):
                  no_ack: bool = True, on_message: Callable[[Json], object] | None = None,
                  on_interval: Callable[[], object] | None = None, max_iterations: int | None = None,
                  READY_STATES: Collection[str] = states.READY_STATES, **_: Any) -> Iterator[tuple[str, Json]]:
-        """Waits for one result at a time, so the number of requests grows only linearly with the size of a group."""
+        """Reads further ahead the more results it finds, and otherwise waits for one result.
+
+        The number of reads therefore grows only linearly with the size of a group."""
         end = math.inf if timeout is None else time.monotonic() + timeout
-        pending, probes, waits = deque((task_id, 0) for task_id in task_ids), 0, 0
+        pending = deque((task_id, self._key(self.get_key_for_task(task_id)), 0) for task_id in task_ids)
+        attempt, size, waits = partial(self._before, end), bulk.READS, 0
         while pending:
-            task_id, seen = pending.popleft()
-            key = self._key(self.get_key_for_task(task_id))
-            entry = self._before(end, self._read, key)
-            if entry and entry.revision != seen:
-                meta = self.decode_result(entry.value)
-                if on_message:
-                    on_message(meta)
-                if meta["status"] in READY_STATES:
-                    yield task_id, meta
-                    continue
-            seen, probes = entry.revision if entry else 0, min(probes, len(pending) + 1)
-            if probes:
-                probes -= 1
-                pending.append((task_id, seen))
+            window, unfinished = [pending.popleft() for _ in range(min(size, len(pending)))], []
+            for (task_id, key, seen), entry in zip(window, bulk.entries(self._client, [key for _, key, _ in window], attempt)):
+                if entry and entry.revision != seen and (entry := attempt(self._unpack, entry)):
+                    meta = self.decode_result(entry.value)
+                    if on_message:
+                        on_message(meta)
+                    if meta["status"] in READY_STATES:
+                        yield task_id, meta
+                        continue
+                unfinished.append((task_id, key, entry.revision if entry else 0))
+            pending.extendleft(reversed(unfinished))
+            size = min(max(2 * (len(window) - len(unfinished)), READ_AHEAD), bulk.READS)
+            if len(unfinished) < len(window):
                 continue
             before = time.monotonic()
             if on_interval:
@@ -231,10 +240,11 @@ class Backend(KeyValueStoreBackend):
             if waits == max_iterations:
                 return
             wait = min(max(interval or 0.5, 4 * (start - before)), end - start, 60)
+            key, seen = pending[0][1:]
             self._before(end, self._wait_for_change, key, seen, wait)
             if time.monotonic() - start >= 0.9 * wait:
-                probes, waits = min(PROBES, len(pending) + 1 if pending else 0), waits + 1
-            pending.appendleft((task_id, seen))
+                pending.rotate(-len(unfinished))
+                size, waits = PROBES, waits + 1
 
     def wait_for_pending(self, result: Any, *arguments: Any, **options: Any) -> Any:
         self._ensure_not_eager()

@@ -15,6 +15,7 @@ from kombu import serialization
 import coordd
 
 from . import _attachments as attachments
+from . import _bulk as bulk
 from ._cluster import DURATION_MAX, Cluster
 
 Json = dict[str, Any]
@@ -22,7 +23,6 @@ RETENTION = 30 * 86400
 LATER_MESSAGES = 3 * 3600  # As in Celery, a revocation also covers the messages with its ID that are sent in this time.
 DISTANT = 60  # A task with a longer delay is worth a second write, which lets a revocation find it.
 BATCH, CACHED_KEYS, CACHE_AGE, NAME_MAX = 250, 100, 1.0, 200
-SINGLE_READS = 3  # More keys are read in a transaction, which takes one round trip but is written to the log.
 
 
 def _key(cluster: Cluster, kind: str, celery_id: str) -> str:
@@ -51,27 +51,30 @@ def store(cluster: Cluster, ids: Sequence[str]) -> None:
         batch, now = ids[start:start + BATCH], str(time.time())
         reads = [{"op": "kv.get", "key": _key(cluster, "delayed", each)} for each in batch]
         writes = [{"op": "kv.put", "key": _key(cluster, "revoked", each), "value": now, "ttl": RETENTION} for each in batch]
-        for read, found in zip(reads, cluster.apply([*reads, *writes])):
-            if found["status"] == 200:
-                _cancel(cluster, *json.loads(found["result"]["value"]))
-                cluster.delete(read["key"])
+        delayed = {read["key"]: json.loads(found["result"]["value"])
+                   for read, found in zip(reads, cluster.apply([*reads, *writes])) if found["status"] == 200}
+        queries = [{"op": "queue.get_task", "queue": queue, "id": task_id} for queue, task_id in delayed.values()]
+        for tasks in bulk.pages(cluster, queries):
+            _cancel(cluster, [task for task in tasks if task.get("state") == "scheduled"])
+        cluster.delete_all(list(delayed))
 
 
-def _cancel(cluster: Cluster, queue: str, task_id: str) -> None:
-    """Replaces a delayed task with a copy that a worker discards now."""
-    if not (task := cluster.task(queue, task_id)) or task["state"] != "scheduled":
-        return
-    payload, key = task["payload"], {"key": task["key"], "dedup": "off"} if task["key"] else {}
-    steps = [{"op": "queue.cancel", "queue": queue, "id": task_id, "if_unclaimed": True, "reason": "revoked"},
-             {"op": "queue.enqueue", "queue": queue, "payload": payload, "priority": 0, **key}]
-    try:
-        results = cluster.apply([*steps, *([attachments.record(cluster, payload, queue, None)] if "parts" in payload else [])])
-    except coordd.Refused as error:
-        if error.code != "txn_refused":
-            raise
-        return  # The task has just been claimed or cancelled, or the queue is full. The stored revocation still applies.
-    if "parts" in payload:
-        cluster.apply([attachments.record(cluster, payload, queue, results[1]["result"]["id"])])
+def _replacement(cluster: Cluster, task: Json) -> bulk.Steps:
+    queue, payload, key = task["queue"], task["payload"], {"key": task["key"], "dedup": "off"} if task["key"] else {}
+    return [{"op": "queue.cancel", "queue": queue, "id": task["id"], "if_unclaimed": True, "reason": "revoked"},
+            {"op": "queue.enqueue", "queue": queue, "payload": payload, "priority": 0, **key},
+            *([attachments.record(cluster, payload, queue, None)] if "parts" in payload else [])]
+
+
+def _cancel(cluster: Cluster, tasks: list[Json]) -> None:
+    """Replaces each delayed task with a copy that a worker discards now.
+
+    That fails if the task has just been claimed or cancelled, or if its queue is full. The stored revocation still applies."""
+    outcomes = bulk.apply_each(cluster, (_replacement(cluster, task) for task in tasks))
+    records = [attachments.record(cluster, task["payload"], task["queue"], results[1]["result"]["id"])
+               for task, results in zip(tasks, outcomes) if results and "parts" in task["payload"]]
+    if records:
+        cluster.apply(records)
 
 
 class Revocations:
@@ -86,11 +89,6 @@ class Revocations:
         keys, fresh = self._keys, time.monotonic() < self._read_at + CACHE_AGE
         return fresh and keys is not None and _key(self._cluster, "revoked", celery_id) not in keys
 
-    def _values(self, keys: list[str]) -> list[str | None]:
-        if len(keys) <= SINGLE_READS:
-            return [entry.text if entry else None for entry in map(self._cluster.get, keys)]
-        return [each["result"].get("value") for each in self._cluster.apply([{"op": "kv.get", "key": key} for key in keys])]
-
     def cover(self, tasks: Sequence[tuple[str, coordd.Task]]) -> list[bool]:
         """Returns whether each task is revoked, given its Celery ID. It takes up to BATCH tasks."""
         cluster = self._cluster
@@ -98,6 +96,6 @@ class Revocations:
             page = cluster.call("kv.list", {"prefix": cluster.key("revoked", ""), "keys_only": True, "limit": CACHED_KEYS})
             self._keys = {str(each["key"]) for each in page["keys"]} if page and not page["more"] else None
             self._read_at = now
-        values = self._values([_key(cluster, "revoked", celery_id) for celery_id, _ in tasks])
-        return [bool(value and datetime.fromisoformat(task.data["enqueued_at"]).timestamp() < float(value) + LATER_MESSAGES)
-                for value, (_, task) in zip(values, tasks)]
+        entries = bulk.entries(cluster, [_key(cluster, "revoked", celery_id) for celery_id, _ in tasks])
+        return [bool(entry and datetime.fromisoformat(task.data["enqueued_at"]).timestamp() < float(entry.text) + LATER_MESSAGES)
+                for entry, (_, task) in zip(entries, tasks)]
