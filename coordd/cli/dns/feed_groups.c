@@ -5,12 +5,13 @@
 #include "base/check.h"
 #include "coordd/cli/http/events.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 #define PREFIX "/groups/"
 #define ALL_MEMBERS "" /* not a valid ID */
 
-enum { IDLE_POLL_MS = 500, RETRY_DISCOVER_MS = 600000 };
+enum { IDLE_POLL_MS = 500, RETRY_DISCOVER_MS = 600000, BATCH_LISTS = 100 };
 
 /* A set is a JSON object whose values are ignored. */
 struct groups {
@@ -18,11 +19,19 @@ struct groups {
     json_t *published;  /* for each group and each of its tags, the set of members with that tag */
     json_t *changed;    /* for each group that must be read again, the set of changed members; oldest first */
     json_t *revisions;  /* for each published group, the revision of its members when they were read */
+    json_t *prefetched; /* the complete lists of the latest batch, by the target of their GET */
     uint64_t relist_ms; /* when to look for missed changes next */
     uint64_t end_ms;    /* when to try /v1/discover again */
     bool listed;        /* the watch has reported all existing groups */
     size_t unread;      /* how many of those have yet to be read */
     bool failed;        /* a read has failed */
+    bool unbatched;     /* a batch has failed, perhaps because a proxy blocks it */
+};
+
+/* A list of members. */
+struct selection {
+    const char *group, *tag; /* `tag` may be NULL */
+    bool serving;
 };
 
 static void add_to_set(json_t *sets, const char *name, const char *member)
@@ -42,24 +51,73 @@ static void collect_tags(void *tags, json_t *member)
     }
 }
 
-static bool list_targets(struct dns_feed *feed, const char *group, const char *tag, struct buffer *targets,
-                         uint64_t *revision)
+static void add_target(struct buffer *target, struct selection selection)
 {
-    struct buffer path = {0};
-    target_add(&path, "/v1/groups/%s/members?serving=true", group);
-    if (tag) target_add(&path, "&tag=%s", tag);
-    targets->size = 0;
-    bool listed = dns_feed_list(feed, target_text(&path), "members", dns_feed_add_member, targets, revision);
-    buffer_free(&path);
+    target_add(target, "/v1/groups/%s/members", selection.group);
+    if (selection.serving) target_add(target, "?serving=true");
+    if (selection.tag) target_add(target, "&tag=%s", selection.tag);
+}
+
+static char *batch_body(const struct selection *selections, size_t count)
+{
+    json_t *requests = json_array();
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(requests, json_pack("{ss ss ss* sb si}", "op", "group.members", "group",
+                                                  selections[i].group, "tag", selections[i].tag, "serving",
+                                                  selections[i].serving, "limit", 1000));
+    json_t *batch = json_pack("{so}", "requests", requests);
+    char *body = json_dumps(batch, JSON_COMPACT);
+    json_decref(batch);
+    return body;
+}
+
+/* Reads the lists in one round trip. A list that fails or has several pages is left to list_members, which has the
+ * retries and reports the errors. */
+static void prefetch(struct groups *groups, const struct selection *selections, size_t count)
+{
+    json_object_clear(groups->prefetched);
+    if (count <= 2 || groups->unbatched) return;
+    char *body = batch_body(selections, count);
+    struct response response = {0};
+    struct request request = {
+        .method = "POST", .target = "/v1/batch", .body = slice_text(body), .idempotent = true, .until_ms = 1};
+    groups->unbatched = !client_send(groups->feed->client, &request, &response) ||
+                        json_array_size(json_object_get(response.json, "responses")) != count;
+    for (size_t i = 0; i < count && !groups->unbatched; i++) {
+        json_t *page =
+            json_object_get(json_array_get(json_object_get(response.json, "responses"), i), "body");
+        if (!json_is_array(json_object_get(page, "members")) || *dns_feed_string(page, "cursor")) continue;
+        struct buffer target = {0};
+        add_target(&target, selections[i]);
+        json_object_set(groups->prefetched, target_text(&target), page);
+        buffer_free(&target);
+    }
+    response_free(&response);
+    free(body);
+}
+
+/* Like dns_feed_list. */
+static bool list_members(struct groups *groups, struct selection selection,
+                         void (*on_member)(void *context, json_t *member), void *context, uint64_t *revision)
+{
+    struct buffer target = {0};
+    add_target(&target, selection);
+    const json_t *page = json_object_get(groups->prefetched, target_text(&target)),
+                 *members = json_object_get(page, "members");
+    for (size_t i = 0; i < json_array_size(members); i++) on_member(context, json_array_get(members, i));
+    if (page && revision) *revision = (uint64_t)json_integer_value(json_object_get(page, "revision"));
+    bool listed =
+        page || dns_feed_list(groups->feed, target_text(&target), "members", on_member, context, revision);
+    buffer_free(&target);
     return listed;
 }
 
-static bool publish_name(struct dns_feed *feed, const char *group, const char *tag, uint64_t *revision)
+static bool publish_name(struct groups *groups, struct selection name, uint64_t *revision)
 {
     struct buffer targets = {0};
-    bool listed = list_targets(feed, group, tag, &targets, revision);
-    if (listed) dns_update_name(&feed->updates, group, tag, &targets);
-    dns_feed_flush(feed);
+    bool listed = list_members(groups, name, dns_feed_add_member, &targets, revision);
+    if (listed) dns_update_name(&groups->feed->updates, name.group, name.tag, &targets);
+    dns_feed_flush(groups->feed);
     buffer_free(&targets);
     return listed;
 }
@@ -71,27 +129,24 @@ static bool any_has_changed(json_t *members, const json_t *changed)
     return json_object_get(changed, ALL_MEMBERS);
 }
 
-/* Reads only the tags of the members that have changed, because every member may have a unique tag. */
-static bool publish_tags(struct groups *groups, const char *group, const json_t *changed)
+/* Appends a struct selection to `outdated` only for the tags of the members that have changed, because every member may
+ * have a unique tag. */
+static bool update_tags(struct groups *groups, const char *group, struct buffer *outdated, uint64_t *revision)
 {
-    struct buffer path = {0};
     json_t *tags = json_object(), *old = json_object_get(groups->published, group);
-    target_add(&path, "/v1/groups/%s/members", group);
-    bool listed = dns_feed_list(groups->feed, target_text(&path), "members", collect_tags, tags, NULL),
-         done = listed;
-    for (void *at = json_object_iter(tags); at && done; at = json_object_iter_next(tags, at)) {
+    bool listed = list_members(groups, (struct selection){.group = group}, collect_tags, tags, revision);
+    for (void *at = json_object_iter(tags); at && listed; at = json_object_iter_next(tags, at)) {
         const char *tag = json_object_iter_key(at);
-        if (any_has_changed(json_object_iter_value(at), changed) ||
+        if (any_has_changed(json_object_iter_value(at), json_object_get(groups->changed, group)) ||
             !json_equal(json_object_iter_value(at), json_object_get(old, tag)))
-            done = publish_name(groups->feed, group, tag, NULL);
+            buffer_add(outdated, &(struct selection){group, tag, true}, sizeof(struct selection));
     }
     if (listed) {
         dns_feed_remove_tags(groups->feed, group, old, tags);
         json_object_set(groups->published, group, tags);
     }
     json_decref(tags);
-    buffer_free(&path);
-    return done;
+    return listed;
 }
 
 static void remove_group(struct groups *groups, const char *group)
@@ -103,17 +158,60 @@ static void remove_group(struct groups *groups, const char *group)
     json_object_del(groups->published, group); /* this may free `group` */
 }
 
-static bool publish_group(struct groups *groups, const char *group, const json_t *changed)
+/* Call this after a read has failed. Returns whether the group was deleted or may no longer be read. */
+static bool remove_if_gone(struct groups *groups, const char *group)
 {
-    struct dns_feed *feed = groups->feed;
-    uint64_t revision = 0;
-    if (publish_name(feed, group, NULL, &revision) && publish_tags(groups, group, changed)) {
-        json_object_set_new(groups->revisions, group, json_integer((json_int_t)revision));
-        return true;
-    }
-    if (feed->response.status != 404 && feed->response.status != 403) return false;
+    long status = groups->feed->response.status;
+    if (status != 404 && status != 403) return false;
     remove_group(groups, group);
     return true;
+}
+
+static bool publish_group(struct groups *groups, const char *group, struct buffer *outdated)
+{
+    uint64_t of_name = 0, of_tags = 0;
+    if (!publish_name(groups, (struct selection){.group = group, .serving = true}, &of_name) ||
+        !update_tags(groups, group, outdated, &of_tags))
+        return remove_if_gone(groups, group);
+    json_object_set_new(groups->revisions, group, json_integer((json_int_t)lesser(of_name, of_tags)));
+    return true;
+}
+
+/* The tags belong to groups->published, so those of a group that has been removed must not be used. */
+static bool publish_tags(struct groups *groups, const struct selection *tags, size_t count)
+{
+    for (size_t i = 0, fetched = 0; i < count; i++) {
+        if (!json_object_get(groups->published, tags[i].group)) continue;
+        if (i >= fetched) {
+            fetched = lesser(count, i + BATCH_LISTS);
+            prefetch(groups, &tags[i], fetched - i);
+        }
+        if (!publish_name(groups, tags[i], NULL) && !remove_if_gone(groups, tags[i].group)) return false;
+    }
+    return true;
+}
+
+/* Publishes the groups that have waited longest. Returns their number, or 0 on failure. */
+static size_t publish_changed(struct groups *groups)
+{
+    struct selection lists[BATCH_LISTS] = {0};
+    size_t count = 0;
+    for (void *at = json_object_iter(groups->changed); at && count < BATCH_LISTS;
+         at = json_object_iter_next(groups->changed, at)) {
+        lists[count++] = (struct selection){.group = json_object_iter_key(at), .serving = true};
+        lists[count++] = (struct selection){.group = json_object_iter_key(at)};
+    }
+    prefetch(groups, lists, count);
+    count = groups->unbatched ? 1 : count / 2;
+    struct buffer outdated = {0};
+    bool done = true;
+    for (size_t i = 0; i < count && done; i++) done = publish_group(groups, lists[2 * i].group, &outdated);
+    done =
+        done && publish_tags(groups, (const void *)outdated.data, outdated.size / sizeof(struct selection));
+    buffer_free(&outdated);
+    json_object_clear(groups->prefetched);
+    dns_feed_flush(groups->feed);
+    return done ? count : 0;
 }
 
 /* The watch reports nothing while its node hangs, or when this client gains or loses the permission for a group. */
@@ -138,7 +236,7 @@ static void find_missed_changes(struct groups *groups)
     json_decref(versions);
 }
 
-/* The poll hook of the watch. It reads one group at a time, so that events are still received and merged. */
+/* The poll hook of the watch. It reads only some groups at a time, so that events are still received and merged. */
 static int publish_next(void *context)
 {
     struct groups *groups = context;
@@ -147,11 +245,13 @@ static int publish_next(void *context)
     if (groups->listed && !next && boot_ms() >= groups->end_ms) return -1;
     if (!groups->listed || !next) return IDLE_POLL_MS;
     CHECK(groups->unread <= json_object_size(groups->changed));
-    groups->failed = !publish_group(groups, json_object_iter_key(next), json_object_iter_value(next));
-    dns_feed_flush(groups->feed);
+    size_t count = publish_changed(groups);
+    groups->failed = !count;
     if (groups->failed) return -1;
-    json_object_del(groups->changed, json_object_iter_key(next));
-    if (groups->unread && --groups->unread == 0) dns_feed_confirm(groups->feed, UINT64_MAX);
+    for (; count; count--) {
+        json_object_del(groups->changed, json_object_iter_key(json_object_iter(groups->changed)));
+        if (groups->unread && --groups->unread == 0) dns_feed_confirm(groups->feed, UINT64_MAX);
+    }
     return 0;
 }
 
@@ -175,8 +275,11 @@ static bool handle_event(void *context, json_t *event)
 
 void dns_feed_groups(struct dns_feed *feed)
 {
-    struct groups groups = {
-        .feed = feed, .published = json_object(), .changed = json_object(), .revisions = json_object()};
+    struct groups groups = {.feed = feed,
+                            .published = json_object(),
+                            .changed = json_object(),
+                            .revisions = json_object(),
+                            .prefetched = json_object()};
     struct response response = {0};
     struct client *watcher = cli_client(feed->args);
     if (!watcher) _exit(EXIT_NO_RESPONSE);
@@ -188,7 +291,7 @@ void dns_feed_groups(struct dns_feed *feed)
         for (void *at = json_object_iter(groups.published); at;
              at = json_object_iter_next(groups.published, at))
             add_to_set(groups.changed, json_object_iter_key(at), ALL_MEMBERS);
-        groups.listed = groups.failed = false;
+        groups.listed = groups.failed = groups.unbatched = false;
         struct request request = {.target = "/v1/watch?initial=true&prefix=" PREFIX};
         events_read(watcher, &request, handle_event, &groups, &response);
         while (response.status == 403 && json_object_size(groups.published))
