@@ -129,10 +129,10 @@ def test_a_link_that_is_too_slow_for_many_large_results(site: Any, link: Any) ->
 
 def test_an_outage_raises_the_error_of_a_read(site: Any) -> None:
     site.app.conf.result_backend_transport_options = {"socket_timeout": 0.5}
-    site.node.process.send_signal(signal.SIGSTOP)
+    site.node.signal(signal.SIGSTOP)
     with pytest.raises(coordd.Unavailable):
         site.app.backend.mget(["a", "b"])
-    site.node.process.send_signal(signal.SIGCONT)
+    site.node.signal(signal.SIGCONT)
 
 
 def test_revoking_delayed_tasks(site: Any, cluster: Any, link: Any) -> None:
@@ -243,7 +243,7 @@ def test_a_message_for_many_queues(cluster: Any, link: Any, publish: Any) -> Non
 def test_a_lost_response_duplicates_the_message_in_no_queue(cluster: Any, link: Any, publish: Any) -> None:
     def lose_response(request: Any) -> None:
         lost.append(request)
-        raise coordd.Unknown("no response", request.key)
+        raise coordd.Unknown("no response", request.key) from TimeoutError()  # With a cause, it is left to kombu to retry.
 
     lost: list[Any] = []
     once_after(link, "queue.enqueue", lose_response)
