@@ -8,6 +8,7 @@
 #include "coordd/cli/table.h"
 #include "coordd/commands.h"
 
+#include <jansson.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -26,9 +27,8 @@ static const struct usage usage = {
             "With --lines, each line becomes a task, even an empty one; only --json skips blank lines. The "
             "input can be UTF-8 or UTF-16, and the payload excludes the byte order mark and the line end. "
             "The command stops at the first line that fails, and reports how many tasks it has added.\n\n"
-            "With --wait, the exit code is 1 if the task is dead, cancelled or expired. It is 124 if the "
-            "task has "
-            "not finished in time; the task then stays in the queue.",
+            "With --wait, the exit code is 1 if the task is dead, cancelled or expired, or if its result "
+            "is truncated. It is 124 if the task has not finished in time; the task then stays in the queue.",
     .options = {
         {"lines", NULL, "Add one task for each line of standard input, and print the IDs in that order",
          true},
@@ -142,6 +142,10 @@ static int await_result(struct client *client, const struct cli_args *args, cons
     } else if (strcmp(state, "done") != 0) {
         code = EXIT_REJECTED;
         cli_message(args, "task %s is %s%s%s", id, state, *error ? ": " : "", error);
+    } else if (json_is_true(json_object_get(response.json, "result_truncated"))) {
+        code = EXIT_REJECTED;
+        cli_message(
+            args, "task %s is done, but its result is truncated; queue.get_task returns the stored part", id);
     } else {
         print_result(args, &response);
     }

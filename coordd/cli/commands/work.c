@@ -2,6 +2,7 @@
  * its standard output becomes the result, and its exit status decides whether the task is done or failed. */
 #include "base/json_field.h"
 #include "base/json_read.h"
+#include "coordd/cli/commands/task_inputs.h"
 #include "coordd/cli/supervision/run.h"
 #include "coordd/cli/signals.h"
 #include "coordd/cli/text.h"
@@ -58,7 +59,7 @@ struct work {
     struct waiting waiting;
     const char *queue; /* the queue of the task, which points into the response */
     json_t *task;
-    struct slice task_text; /* the task's raw JSON, which points into the response */
+    struct buffer task_text; /* the task's raw JSON, with all of its inputs */
     char token[24];
     uint64_t received_ms; /* when the claim was read, which is the latest time at which the attempt began */
     uint64_t limit_ms;    /* the task's timeout or deadline does not end the attempt before this time */
@@ -222,9 +223,9 @@ static bool fail_with_output(struct run *run, struct client *client, const char 
 
 /* Returns the output as a JSON string, or as null if it is empty. Invalid or oversized output is repaired
  * or truncated, because a finished task must not run again just because of what it printed. */
-static char *text_result(const struct run *run)
+static char *text_result(const struct run *run, bool *truncated)
 {
-    struct buffer fitted = {0};
+    struct buffer fitted = {0}, whole = {0};
     struct slice text = buffer_slice(run->output);
     if (text.size && text.size <= RESULT_MAX && text.data[text.size - 1] == '\n') text.size--;
     if (!text.size) return strdup("null");
@@ -233,6 +234,9 @@ static char *text_result(const struct run *run)
             run->args,
             "task %s: the output was truncated or repaired, because a result is at most 64 KiB of UTF-8",
             task_id(run->context));
+    text_fit(&whole, text, SIZE_MAX);
+    *truncated = fitted.size < whole.size;
+    buffer_free(&whole);
     json_t *string = json_stringn((const char *)fitted.data, fitted.size);
     char *result = json_dumps(string, JSON_ENCODE_ANY);
     json_decref(string);
@@ -250,16 +254,29 @@ static char *json_result(struct slice output)
     return valid ? strndup((const char *)output.data, output.size) : NULL;
 }
 
+static enum report_status report_result(struct run *run, struct client *client, const char *result,
+                                        bool truncated, char reason[1024])
+{
+    struct buffer body = {0};
+    buffer_printf(&body, "{\"result\":%s%s}", result, truncated ? ",\"result_truncated\":true" : "");
+    enum report_status report = report_task(run, client, "complete", buffer_slice(&body), reason);
+    buffer_free(&body);
+    return report;
+}
+
 static bool complete(struct run *run, struct client *client)
 {
     char reason[1024];
     const struct buffer *output = run->output;
-    struct buffer body = {0};
-    char *result = run->args->json && output->size ? json_result(buffer_slice(output)) : text_result(run);
+    bool truncated = false;
+    char *result =
+        run->args->json && output->size ? json_result(buffer_slice(output)) : text_result(run, &truncated);
     if (!result) return fail_with_output(run, client, "the output is not valid JSON or exceeds 64 KiB");
-    buffer_printf(&body, "{\"result\":%s}", result);
-    enum report_status report = report_task(run, client, "complete", buffer_slice(&body), reason);
-    buffer_free(&body);
+    enum report_status report = report_result(run, client, result, truncated, reason);
+    if (report == REPORT_REJECTED && truncated) { /* A cluster below level 11 cannot store the mark. */
+        cli_message(run->args, "task %s: retrying without result_truncated", task_id(run->context));
+        report = report_result(run, client, result, false, reason);
+    }
     free(result);
     return report == REPORT_REJECTED ? fail(run, client, reason, reason) : report == REPORT_OK;
 }
@@ -317,7 +334,7 @@ static int memory_file(struct slice text)
 static int export_task_file(const struct work *work)
 {
     char path[64];
-    int file = memory_file(work->task_text);
+    int file = memory_file(buffer_slice(&work->task_text));
     snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), file);
     setenv("COORD_TASK_FILE", path, 1);
     return file;
@@ -329,7 +346,7 @@ static int payload_file(const struct work *work)
 {
     struct arena arena = {0};
     struct buffer text = {0};
-    struct slice payload = json_member(work->task_text, "payload", &arena);
+    struct slice payload = json_member(buffer_slice(&work->task_text), "payload", &arena);
     bool string = payload.data[0] == '"', none = payload.data[0] == 'n';
     if (string && !work->args->json)
         buffer_add_slice(&text, json_unquote(payload, &arena));
@@ -345,7 +362,7 @@ static int payload_file(const struct work *work)
 static void add_task_line(struct buffer *line, const struct work *work)
 {
     struct arena arena = {0};
-    json_copy_text(work->task_text, JSON_ONE_LINE, &arena, line);
+    json_copy_text(buffer_slice(&work->task_text), JSON_ONE_LINE, &arena, line);
     arena_free(&arena);
     if (json_object_get(work->task, "queue")) return;
     line->size--;
@@ -399,6 +416,26 @@ static struct slice first_task(struct slice body)
     return task;
 }
 
+/* A task whose inputs this worker may not read fails, because releasing it would repeat the claim forever. */
+static bool fetch_inputs(struct work *work, struct slice task)
+{
+    struct waiting *waiting = &work->waiting;
+    char error[TASK_INPUTS_ERROR_SIZE] = "";
+    work->task_text.size = 0;
+    enum inputs_outcome outcome =
+        task_inputs_fetch(waiting->client, &waiting->lease, task, &work->task_text, error);
+    if (outcome == INPUTS_WHOLE) {
+        if (*error) cli_message(work->args, "warning: task %s may lack an input: %s", task_id(work), error);
+        return true;
+    }
+    struct run run = {.args = work->args, .lease = waiting->lease, .context = work};
+    if (outcome == INPUTS_REJECTED)
+        fail(&run, waiting->client, error, error);
+    else if (!waiting->signal)
+        cli_message(work->args, "task %s returns to the queue: %s", task_id(work), error);
+    return false;
+}
+
 /* Takes the task from a claim. Returns false if its command must not start. */
 static bool confirm(struct waiting *waiting, const struct response *grant)
 {
@@ -406,8 +443,9 @@ static bool confirm(struct waiting *waiting, const struct response *grant)
     work->queue = response_string(grant, "queue");
     work->task = json_array_get(json_object_get(grant->json, "tasks"), 0);
     snprintf(work->token, sizeof work->token, "%llu", (unsigned long long)task_number(work, "token"));
-    if (!time_limit_ms(work)) return true;
     work->received_ms = boot_ms();
+    if (!fetch_inputs(work, first_task(buffer_slice(&grant->body)))) return false;
+    if (!time_limit_ms(work)) return true;
     struct response response = {0};
     struct buffer target = {0};
     add_action_path(&target, work, "extend");
@@ -436,7 +474,6 @@ static bool next_task(struct work *work, const char *target, uint64_t wait_ms, i
         return false;
     }
     waiting_close(&work->waiting);
-    work->task_text = first_task(buffer_slice(&response.body));
     struct run_result result = run_task(work);
     if (result.error) *code = run_exit_code(&(struct run){.args = work->args}, &result, "");
     response_free(&response);
@@ -513,6 +550,7 @@ int work_command(int argc, char **argv)
     if (*work.waiting.lease.id && waiting_open(&work.waiting)) waiting_end(&work.waiting);
     buffer_free(&target);
     buffer_free(&body);
+    buffer_free(&work.task_text);
     if (work.signal) signals_exit(work.signal);
     return code;
 }

@@ -61,6 +61,8 @@ static const struct field done_fields[] = {
     ITEM_FIELDS,
     FIELD(3, JSON, queue_next_item, result, "result", .max = QUEUE_RESULT_MAX,
           .about = "Result of the task, which is kept as long as the task."),
+    FIELD(4, BOOL, queue_next_item, result_truncated, "result_truncated", .level = QUEUE_RESULTS_LEVEL,
+          .about = "Set this if `result` is only a part of the real result, so that its readers can tell."),
 };
 static const struct record done_record = RECORD("queue_next_done", queue_next_item, done_fields);
 static const struct field failed_fields[] = {
@@ -101,8 +103,13 @@ static const struct field input_fields[] = {
     FIELD(2, CHOICE, task_input, state, "state", .choices = task_state_choices,
           .about = "State of the dependency, or null if it has been deleted."),
     FIELD(3, JSON, task_input, result, "result",
-          .about = "Result of the dependency. It is null if there is none or if it does not fit in the "
-                   "response; in that case, read the dependency itself."),
+          .about = "Result of the dependency. It is null if there is none, or if it is omitted."),
+    FIELD(4, BOOL, task_input, result_omitted, "result_omitted", .level = QUEUE_RESULTS_LEVEL,
+          .about = "Whether the response had no space for the result. Read it with `queue.get_task`."),
+    FIELD(5, BOOL, task_input, result_truncated, "result_truncated", .level = QUEUE_RESULTS_LEVEL,
+          .about = "Whether the dependency's worker stored only a part of its result."),
+    FIELD(6, TEXT, task_input, queue, "queue", .flags = FIELD_NULL, .level = QUEUE_RESULTS_LEVEL,
+          .about = "Queue of the dependency, if its result is omitted."),
 };
 static const struct record input_record = RECORD("task_input", task_input, input_fields);
 

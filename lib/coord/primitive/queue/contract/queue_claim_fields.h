@@ -35,8 +35,9 @@ struct claimed {
 
 /* The outcome of a parent task, as its child's worker receives it. */
 struct task_input {
-    struct slice id, result;
+    struct slice id, queue, result;
     uint64_t state;
+    bool result_omitted, result_truncated;
 };
 
 struct claimed_task {
@@ -50,7 +51,7 @@ struct claimed_task {
 struct queue_next_item {
     struct slice id, result, error;
     uint64_t token, retry_after_ms;
-    bool permanent;
+    bool permanent, result_truncated;
 };
 
 struct queue_next_args {

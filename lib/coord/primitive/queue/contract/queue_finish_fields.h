@@ -31,6 +31,7 @@ struct task_claim_args {
 struct task_complete_args {
     struct task_claim_args claim;
     struct slice result;
+    bool result_truncated;
 };
 
 struct task_fail_args {

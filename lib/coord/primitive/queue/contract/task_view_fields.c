@@ -103,6 +103,8 @@ static const struct field task_fields[] = {
           .about = "Headers of the task. The field is omitted if there are none."),
     TASK_CONTENT_FIELDS(task_view, content) /* 50 to 59 */
     NEXT_GRANT_FIELD(39, task_view, task.former_wait),
+    FIELD(45, BOOL, task_view, result_truncated, "result_truncated", .level = QUEUE_RESULTS_LEVEL,
+          .about = "Whether the worker stored only a part of its result."),
 };
 const struct record task_view_record = RECORD("task", task_view, task_fields);
 

@@ -18,7 +18,7 @@ struct task_view {
     struct slice id, result, origin, by;
     struct list after; /* struct slice */
     uint64_t max_attempts, max_losses, not_before, token, lease, expires_in_ms, revision;
-    bool cancel_requested;
+    bool cancel_requested, result_truncated;
 };
 
 struct task_get_args {

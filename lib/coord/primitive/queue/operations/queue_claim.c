@@ -168,7 +168,7 @@ static struct finished finish(struct queue *queue, const struct queue_next_item 
         return finished;
     }
     if (done)
-        task_complete(queue, &task, item->result);
+        task_complete(queue, &task, item->result, item->result_truncated);
     else
         task_fail(queue, &task, &(struct failing){item->error, item->permanent, item->retry_after_ms});
     finished.code = done ? SLICE("done") : SLICE("failed");

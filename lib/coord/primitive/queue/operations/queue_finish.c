@@ -97,7 +97,7 @@ void queue_complete(struct apply *apply, const void *arguments)
     enum outcome refused;
     queue_load(&queue, apply, args->claim.queue);
     if (claim_of(&queue, args->claim.id, args->claim.token, &task, &refused)) {
-        task_complete(&queue, &task, args->result);
+        task_complete(&queue, &task, args->result, args->result_truncated);
         put_down(&queue, &task);
     } else if (refused == OUTCOME_OK) {
         tell(apply, &task); /* once more, because the first answer was lost */

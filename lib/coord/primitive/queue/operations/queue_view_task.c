@@ -54,6 +54,7 @@ static void add_rest(struct apply *apply, struct task_view *view)
     view->task.error = task_error(apply, task);
     view->task.history = task_history(apply, task);
     view->result = task_result(apply, task->id);
+    view->result_truncated = task->result_kind == RESULT_TRUNCATED;
     view->max_attempts = task->max_attempts ? task->max_attempts : queue.config.max_attempts;
     view->max_losses = task->max_losses ? task->max_losses : queue.config.max_losses;
     view->lease = view->expires_in_ms = task->lease;

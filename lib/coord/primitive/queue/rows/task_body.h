@@ -10,6 +10,10 @@ extern const struct record task_body_record;
 void task_body(struct apply *apply, const struct task *task, struct task_body *body);
 /* Returns the result in the arena, or an empty slice if there is none. */
 struct slice task_result(struct apply *apply, uint64_t id);
+static inline bool result_is_null(struct slice result)
+{
+    return !result.size || slice_is(result, "null");
+}
 /* Like task_body, but does not copy the content, which is valid only until the next put or delete. */
 void task_body_peek(struct apply *apply, const struct task *task, struct task_body *body);
 /* Deletes the body, the result and the long errors of a task that is being deleted, or defers that. */

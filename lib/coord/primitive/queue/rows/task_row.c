@@ -75,6 +75,7 @@ static const struct field task_fields[] = {
     FIELD(57, UINT, task, error_bytes, "error_bytes", .level = 7),
     FIELD(58, BOOL, task, evictable, "evictable", .level = 7),
     FIELD(70, UINT, task, bytes, "bytes", .level = 6),
+    FIELD(80, UINT, task, result_kind, "result_kind", .level = QUEUE_RESULTS_LEVEL),
     FIELD(90, LEASE, task, former_wait, "former_wait", .level = FORMER_LEVEL),
     FIELD(91, BOOL, task, blocks_key, "blocks_key", .level = FORMER_LEVEL),
 };

@@ -113,9 +113,11 @@ void task_cancel(struct queue *queue, struct task *task, struct slice reason)
     task_enter(queue, task, TASK_CANCELLED);
 }
 
-void task_complete(struct queue *queue, struct task *task, struct slice result)
+void task_complete(struct queue *queue, struct task *task, struct slice result, bool truncated)
 {
     storage_quota_note_finished_work(queue->apply);
+    if ((truncated || !result_is_null(result)) && rule_holds(queue->apply, RULE_PROMISES_RETAINED))
+        task->result_kind = truncated ? RESULT_TRUNCATED : RESULT_WHOLE;
     if (result.size) {
         task_usage_add_result(queue, task, result);
         task_put_result(queue->apply, task->id, result);

@@ -10,7 +10,7 @@
  * caller's) or OUTCOME_OK (the task was already completed with this token). */
 bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task *task, enum outcome *refused);
 /* Marks a claimed task as done, and stores its result. */
-void task_complete(struct queue *queue, struct task *task, struct slice result);
+void task_complete(struct queue *queue, struct task *task, struct slice result, bool truncated);
 /* Returns a claimed task to the queue without counting a failure. */
 void task_release(struct queue *queue, struct task *task, uint64_t delay_ms);
 /* Rolls back a claim whose response was never delivered. Only the task's history records the attempt. */

@@ -19,10 +19,16 @@ static struct list inputs_of(struct apply *apply, struct list after, size_t *byt
     *bytes += after.count * INPUT_BYTES;
     for (size_t i = 0; i < after.count; i++) {
         inputs[i].id = task_id_text(apply, parents[i]);
-        inputs[i].state = queue_task_state(apply, parents[i]);
+        struct task parent;
+        if (!task_get(apply, parents[i], &parent)) continue;
+        task_preview(apply, &parent);
+        inputs[i].state = parent.state;
+        inputs[i].result_truncated = parent.result_kind == RESULT_TRUNCATED;
         struct slice result = {0};
         if (fits && inputs[i].state == TASK_DONE) result = task_result(apply, parents[i]);
         fits = fits && *bytes + result.size <= QUEUE_RESPONSE_BYTES_MAX;
+        inputs[i].result_omitted = !fits && parent.state == TASK_DONE;
+        if (inputs[i].result_omitted) inputs[i].queue = parent.queue;
         if (!fits) continue;
         inputs[i].result = result;
         *bytes += result.size;

@@ -1,0 +1,56 @@
+"""Results reach their readers whole, or the readers are told."""
+
+import json
+from subprocess import PIPE
+from typing import Any
+
+import pytest
+
+from tests.support.client import ended
+from tests.support.wrappers import enqueue, get
+
+RESULTS = [None, *([2**70 + n, "x" * 60_000] for n in range(20))]
+LONG_OUTPUT = "head -c 70000 /dev/zero | tr '\\0' x"
+
+
+def fan_in(node: Any) -> str:
+    """Adds a task to `jobs` whose inputs do not fit into a claim, and returns its path."""
+    node.request("POST", "/v1/queues/parts/tasks", [{"payload": n} for n in range(len(RESULTS))])
+    parts = node.request("POST", "/v1/queues/parts/claim?worker=w&max=100&ttl=1h")[2]["tasks"]
+    done = [{"id": part["id"], "token": part["token"], "result": RESULTS[part["payload"]]} for part in parts]
+    for item in done:
+        assert node.request("POST", "/v1/queues/parts/next", {"done": [item]})[0] == 200
+    return enqueue(node, after=[part["id"] for part in parts], max_attempts=1)
+
+
+def test_a_claim_marks_omitted_results(node: Any) -> None:
+    fan_in(node)
+    inputs = node.request("POST", "/v1/queues/jobs/claim?worker=w")[2]["tasks"][0]["inputs"]
+    assert [each["result_omitted"] for each in inputs] == [False] * 18 + [True] * 3
+    assert [get(node, "/v1/queues/{queue}/tasks/{id}".format(**each))["result"] for each in inputs[18:]] == RESULTS[18:]
+
+
+@pytest.mark.parametrize("pipe", [False, True])
+def test_a_worker_fetches_omitted_results(node: Any, client: Any, tmp_path: Any, pipe: bool) -> None:
+    fan_in(node)
+    if pipe:
+        worker = client("work", "jobs", "--tasks", 1, "--pipe", stdin=PIPE)
+        text = worker.stdout.readline()
+        worker.stdin.write("done\n")
+        worker.stdin.flush()
+        assert worker.wait() == 0
+    else:
+        assert ended(client("work", "jobs", "--tasks", 1, "--", "sh", "-c", 'cat "$COORD_TASK_FILE" >task'))[0] == 0
+        text = (tmp_path / "task").read_text()
+    assert [(each["result"], each["result_omitted"]) for each in json.loads(text)["inputs"]] == [(result, False) for result in RESULTS]
+
+
+@pytest.mark.parametrize("script, truncated", [(LONG_OUTPUT, True), ("printf 'caf\\351'", False)])
+def test_a_truncated_result_is_marked(node: Any, client: Any, script: str, truncated: bool) -> None:
+    client("work", "jobs", "--tasks", 1, "--", "sh", "-c", script)
+    code, out, error = ended(client("enqueue", "jobs", "a", "--wait", "1h"))
+    assert (code, not out, "result is truncated" in error) == (int(truncated), truncated, truncated)
+    id = get(node, "/v1/queues/jobs/tasks")["tasks"][0]["id"]
+    assert get(node, f"/v1/queues/jobs/tasks/{id}")["result_truncated"] is truncated
+    enqueue(node, after=[id])
+    assert node.request("POST", "/v1/queues/jobs/claim?worker=w")[2]["tasks"][0]["inputs"][0]["result_truncated"] is truncated
