@@ -343,6 +343,16 @@ static bool set_shown(struct argument *argument, const struct field *field, stru
     return setting_uint(&argument->setting, field, number) || argument_refuse_complaint(argument, field);
 }
 
+/* GET shows the defaults of a queue's retain_dead and retain_max also while they are not set. Sending that response back
+ * must not set them, because they would then delete tasks. */
+static bool is_unset_limit(const struct argument *argument, struct slice object, const struct field *field, struct slice value)
+{
+    uint64_t number;
+    return field && (strcmp(field->name, "retain_dead") == 0 || strcmp(field->name, "retain_max") == 0) &&
+           number_from_text(value, &number) && number == field->initial &&
+           json_member(object, "retain_dead_ms", argument->setting.arena).size;
+}
+
 enum taken { TAKEN_NOT, TAKEN, TAKEN_REFUSED };
 
 /* Settings by the names that they have there, and all that stands beside them. */
@@ -351,6 +361,9 @@ static enum taken take_shown(struct argument *argument, struct slice object, str
 {
     const struct record *record = argument->setting.record;
     const struct field *field = record_field(record, name), *setting = shown_as(record, name);
+    const struct field *named = field ? field : setting;
+    if (is_unset_limit(argument, object, named, value))
+        return setting_null(&argument->setting, named) || argument_refuse_complaint(argument, named) ? TAKEN : TAKEN_REFUSED;
     if (!field && setting) return set_shown(argument, setting, value) ? TAKEN : TAKEN_REFUSED;
     if (!field && slice_is(name, "config") && record_field(argument->shown, name) && value.data[0] == OBJECT)
         return body_parse_fields(argument, value) ? TAKEN : TAKEN_REFUSED;

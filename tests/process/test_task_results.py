@@ -54,3 +54,11 @@ def test_a_truncated_result_is_marked(node: Any, client: Any, script: str, trunc
     assert get(node, f"/v1/queues/jobs/tasks/{id}")["result_truncated"] is truncated
     enqueue(node, after=[id])
     assert node.request("POST", "/v1/queues/jobs/claim?worker=w")[2]["tasks"][0]["inputs"][0]["result_truncated"] is truncated
+
+
+def test_a_saved_response_sets_no_limit_on_retention(node: Any) -> None:
+    saved = node.request("PUT", "/v1/queues/jobs", {"rate": 9})[2]
+    for body, limits in (saved, []), ({"retain_dead": "14d", "retain_max": 10000}, ["retain_dead", "retain_max"]):
+        assert node.request("PUT", "/v1/queues/jobs", body)[0] == 200
+        overrides = get(node, "/v1/queues/jobs?overrides=true").get("overrides", [])
+        assert [name for name in overrides if name in ("retain_dead", "retain_max")] == limits

@@ -48,7 +48,8 @@ static void report_setting(const struct objects *objects, const struct declarati
     const char *note = "";
     if (view.size) {
         current = value_in_view(arena, field, view);
-        bool can_override = (field->flags & FIELD_DEFAULTED) && field->initial;
+        bool can_override = (field->flags & FIELD_DEFAULTED) && field->initial &&
+                            values_equal(arena, wanted, value_default(arena, field));
         if (values_equal(arena, current, wanted)) {
             if (!can_override || given == value_is_override(arena, field, view)) return;
             if (given) note = " (explicit)";

@@ -1,5 +1,5 @@
 // links: api lib support
-/* What a queue keeps of finished attempts: long errors, and the default number of results. */
+/* What a queue keeps of finished attempts: long errors, results and dead tasks. */
 #include "coord/primitive/queue/transitions/task_retention.h"
 #include "tests/unit/queue/queue_waits_test.h"
 
@@ -91,12 +91,96 @@ static void more_results_are_kept_only_where_that_is_harmless(void **state)
     assert_int_equal(surplus(world, 10001, 0), 0);
 }
 
+static void complete_with(struct coord_world *world, int id, const char *result)
+{
+    assert_int_equal(
+        DO("queue.complete", "{" Q ",'id':'%d','token':%llu,'result':%s}", id, N(claim(world)), result),
+        OUTCOME_OK);
+}
+
+static bool is_kept(struct coord_world *world, int id)
+{
+    struct key key = key_numbered(KEY_TASK, (uint64_t)id);
+    return rows_has(world->rows, key_slice(&key));
+}
+
+/* The first results date from level 10, at which a task does not record that it has one. */
+static void complete_mixed(struct coord_world *world)
+{
+    level_begin(world->rows, 10);
+    enqueue_alike(world, 30, "");
+    for (int id = 1; id <= 30; id++) {
+        if (id == 7) level_begin(world->rows, 11);
+        complete_with(world, id, id % 3 ? "0" : "null");
+    }
+}
+
+static void only_retain_max_deletes_a_result_early(void **state)
+{
+    struct coord_world *world = *state;
+    complete_mixed(world);
+    assert_int_equal(surplus(world, 200001, 0), 0);
+    assert_int_equal(surplus(world, 100000, QUEUE_RESULTS_BYTES), 6); /* Of the 20 that it inspects. */
+    assert_int_equal(surplus(world, 10003, QUEUE_RESULTS_BYTES), 1);
+    DO("queue.patch", "{" Q ",'retain_done':'1h'}");
+    assert_int_equal(surplus(world, 100000, QUEUE_RESULTS_BYTES), 0);
+    DO("queue.patch", "{" Q ",'retain_max':10000}");
+    assert_int_equal(surplus(world, 10002, 0), 2);
+}
+
+static void a_full_quota_deletes_no_result(void **state)
+{
+    struct coord_world *world = *state;
+    complete_mixed(world);
+    DO("quota.put", "{'name':'n','paths':['/queues/q*'],'max_bytes':4000}");
+    settle(world);
+    int added = 0;
+    for (; added < 30 && DO("queue.enqueue", "{" Q "}") == OUTCOME_CREATED; added++) settle(world);
+    assert_int_equal(added, 11);
+    for (int id = 1; id <= 30; id++) assert_int_equal(is_kept(world, id), id % 3 != 0);
+    world->time_ms += 3600000;
+    settle(world);
+    assert_int_equal(queue_of(world, "q").row.counts[TASK_DONE], 0);
+}
+
+static void only_retain_dead_deletes_a_dead_task(void **state)
+{
+    static const struct {
+        uint64_t level;
+        const char *operation, *settings;
+        bool kept;
+    } steps[] = {{11, "queue.put", "'max_len':1,'retain_max':1", true},
+                 {10, "queue.put", "'retain_dead':'14d'", true},
+                 {11, "queue.patch", "'max_len':9", true},
+                 {11, "queue.patch", "'retain_dead':'14d'", false},
+                 {11, "queue.patch", "'max_len':8", false},
+                 {11, "queue.patch", "'retain_dead':null", true},
+                 {10, "queue.put", "'retain_dead':'13d'", false}};
+    struct coord_world *world = *state;
+    for (int i = 0; i < (int)(sizeof steps / sizeof *steps); i++) {
+        level_begin(world->rows, steps[i].level);
+        DO(steps[i].operation, "{" Q ",%s}", steps[i].settings);
+        level_begin(world->rows, 11);
+        for (int id = 2 * i + 1; id <= 2 * i + 2; id++) {
+            DO("queue.enqueue", "{" Q "}");
+            DO("queue.fail", "{" Q ",'id':'%d','token':%llu,'permanent':true}", id, N(claim(world)));
+        }
+        world->time_ms += 15 * 86400000ull;
+        settle(world);
+        assert_int_equal(queue_of(world, "q").row.counts[TASK_DEAD], steps[i].kept ? 2 : 0);
+        DO("queue.purge", "{" Q "}");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         COORD_TEST(the_history_and_the_dead_letter_keep_whole_errors),
         COORD_TEST(a_short_error_follows_a_long_one),
         COORD_TEST(more_results_are_kept_only_where_that_is_harmless),
+        COORD_TEST(only_retain_max_deletes_a_result_early),
+        COORD_TEST(a_full_quota_deletes_no_result),
+        COORD_TEST(only_retain_dead_deletes_a_dead_task),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,7 +13,7 @@ struct queue_put_args {
     struct queue_config config;
     uint64_t paused, draining; /* 1 is false, 2 is true, and 0 keeps the current value. */
     uint64_t if_match, given;
-    bool default_retain_max, default_retain_done, default_retain_cancelled;
+    bool default_retain_max, default_retain_done, default_retain_cancelled, default_retain_dead;
 };
 
 extern const struct record queue_config_record, queue_put_record, queue_patch_record, queue_name_record;

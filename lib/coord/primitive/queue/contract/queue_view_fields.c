@@ -112,8 +112,9 @@ static const struct field view_fields[] = {
           .about = "Why tasks are waiting, most important first. Present only with `causes=true`, and only "
                    "if there is a cause."),
     FIELD(23, TEXTS, queue_view, overrides, "overrides", .flags = FIELD_ON_REQUEST, .level = 8,
-          .about = "Which of `retain_done`, `retain_cancelled`, `retain_max` and `group_order` were set "
-                   "explicitly. Present only with `overrides=true`, and only if there is one."),
+          .about =
+              "Which of `retain_done`, `retain_cancelled`, `retain_dead`, `retain_max` and `group_order` "
+              "were set explicitly. Present only with `overrides=true`, and only if there is one."),
     FIELD(24, LIST, queue_view, rights, "rights", .flags = FIELD_ON_REQUEST, .level = 9,
           .record = &configuration_rights_record,
           .about = "A list with one item: the permissions with which dead tasks are copied, if `dead_letter` "

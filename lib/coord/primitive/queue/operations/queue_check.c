@@ -19,6 +19,7 @@
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_retry.h"
+#include "coord/primitive/queue/transitions/task_retention.h"
 #include "coord/thresholds.h"
 
 struct edges {
@@ -340,7 +341,9 @@ static void check_queue(struct checking *checking, struct slice name)
     CHECK(!row->deferred || of->hand_outs);
     CHECK(queue.exists ||
           (!queue_live(row) && !over && !row->waiters && !row->sweep_timer_ms && !row->rate_timer_ms));
+    if (queue_keeps_dead(&queue)) over -= of->counts[TASK_DEAD];
     CHECK(row->sweep_timer_ms || (!over && !of->minutes));
+    queue_check_results(&queue);
     check_timer(checking, name, row->sweep_timer_ms, WORK_SWEEP, name);
     check_timer(checking, name, row->rate_timer_ms, WORK_RATE, name);
     check_waits(&queue, of);

@@ -8,6 +8,7 @@
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_turns.h"
 #include "coord/primitive/queue/rows/task_scan.h"
+#include "coord/primitive/queue/transitions/task_retention.h"
 
 enum { MINUTE_MS = 60000, MINUTES_SHOWN = 16 };
 
@@ -120,10 +121,11 @@ struct queue_view *queue_shown(struct queue *queue)
 
 static struct list overrides_of(const struct queue *queue)
 {
-    struct slice *names = arena_alloc(queue->apply->arena, 4 * sizeof *names);
+    struct slice *names = arena_alloc(queue->apply->arena, 5 * sizeof *names);
     size_t count = 0;
     if (queue->row.retains_done) names[count++] = SLICE("retain_done");
     if (queue->row.retains_cancelled) names[count++] = SLICE("retain_cancelled");
+    if (!queue_keeps_dead(queue) && rule_holds(queue->apply, RULE_PROMISES_RETAINED)) names[count++] = SLICE("retain_dead");
     if (queue->row.config && !queue->row.default_retain_max) names[count++] = SLICE("retain_max");
     if (queue->config.group_order) names[count++] = SLICE("group_order");
     return (struct list){names, count};

@@ -95,7 +95,7 @@ void task_usage_migrate(struct apply *apply, struct slice position)
 /* Each queue's bytes are weighted with a hash of its name, so that one sum checks all queues. */
 void task_usage_check(struct apply *apply)
 {
-    uint64_t id, balance = 0, evictable = 0;
+    uint64_t id, balance = 0, evictable = 0, results = 0;
     struct slice key, value;
     for (struct key from = key_of(KEY_TASK); queue_next_id(apply, &from, 1, &id);) {
         struct task task;
@@ -103,12 +103,14 @@ void task_usage_check(struct apply *apply)
         balance += task.bytes * hash_bytes(HASH_BEGIN, task.queue);
         CHECK(!task.evictable || (task_is_terminal(task.state) && task.state != TASK_DEAD));
         if (task.evictable) evictable += task.bytes * hash_bytes(HASH_BEGIN, task.queue);
+        if (task.evictable && task.result_kind) results += task.bytes * hash_bytes(HASH_BEGIN, task.queue);
     }
     for (struct key from = key_of(KEY_QUEUE); rows_next(apply->rows, &from, 1, &key, &value);) {
         struct queue queue;
         queue_load(&queue, apply, slice_skip(key, 1));
         balance -= queue.row.bytes * hash_bytes(HASH_BEGIN, queue.name);
         evictable -= queue.row.evictable * hash_bytes(HASH_BEGIN, queue.name);
+        results -= queue.row.result_bytes * hash_bytes(HASH_BEGIN, queue.name);
     }
-    CHECK(!balance && !evictable);
+    CHECK(!balance && !evictable && !results);
 }

@@ -61,6 +61,11 @@ static const struct field queue_fields[] = {
     FIELD(76, BOOL, queue_row, retains_done, "retains_done", .level = 8),
     FIELD(77, BOOL, queue_row, retains_cancelled, "retains_cancelled", .level = 8),
     FIELD(78, BOOL, queue_row, oldest_by_default, "oldest_by_default", .level = 8),
+    FIELD(80, BOOL, queue_row, retains_dead, "retains_dead", .level = QUEUE_RESULTS_LEVEL),
+    FIELD(81, UINT, queue_row, result_bytes, "result_bytes", .level = QUEUE_RESULTS_LEVEL),
+    FIELD(82, UINT, queue_row, results.order, "results_order", .level = QUEUE_RESULTS_LEVEL),
+    FIELD(83, UINT, queue_row, results.id, "results_id", .level = QUEUE_RESULTS_LEVEL),
+    FIELD(84, UINT, queue_row, results.count, "results_count", .level = QUEUE_RESULTS_LEVEL),
     FIELD(90, UINT, queue_row, formers, "formers", .level = FORMER_LEVEL),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);

@@ -5,10 +5,17 @@
 #include "coord/object/storage_space.h"
 #include "coord/primitive/queue/contract/queue_settings.h"
 
+/* `bytes` is a difference, modulo 2^64. */
+static void count_evictable(struct queue *queue, const struct task *task, uint64_t bytes)
+{
+    queue->row.evictable += bytes;
+    if (task->result_kind) queue->row.result_bytes += bytes;
+}
+
 void task_usage_resize(struct queue *queue, struct task *task, uint64_t bytes)
 {
     queue->row.bytes += bytes - task->bytes;
-    if (task->evictable) queue->row.evictable += bytes - task->bytes;
+    if (task->evictable) count_evictable(queue, task, bytes - task->bytes);
     queue->changed = true;
     task->bytes = bytes;
 }
@@ -106,7 +113,14 @@ void task_usage_set_evictable(struct queue *queue, struct task *task, bool evict
 {
     if (task->evictable == evictable) return;
     task->evictable = evictable;
-    queue->row.evictable += evictable ? task->bytes : -task->bytes;
+    count_evictable(queue, task, evictable ? task->bytes : -task->bytes);
+    queue->changed = true;
+}
+
+void task_usage_mark_result(struct queue *queue, struct task *task)
+{
+    task->result_kind = RESULT_WHOLE;
+    if (task->evictable) queue->row.result_bytes += task->bytes;
     queue->changed = true;
 }
 

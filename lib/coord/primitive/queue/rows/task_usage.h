@@ -3,7 +3,7 @@
  *
  * Done, cancelled and expired tasks are evictable. Dead tasks are not, because they can be redriven. An eviction
  * that finds a task with dependants pins it: the task counts like a live one until they have finished.
- * In a queue with an explicit retention, the same tasks are retained instead (storage_quota.h). */
+ * Those with a result, and all in a queue with an explicit retention, are retained instead (storage_quota.h). */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_TASK_USAGE_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_TASK_USAGE_H
 
@@ -19,7 +19,7 @@ static inline bool task_usage_retains(const struct queue *queue)
 static inline void task_usage_mark_saved(struct queue *queue)
 {
     queue->saved_bytes = queue->row.bytes;
-    queue->saved_retained = task_usage_retains(queue) ? queue->row.evictable : 0;
+    queue->saved_retained = task_usage_retains(queue) ? queue->row.evictable : queue->row.result_bytes;
     queue->saved_evictable = queue->row.evictable - queue->saved_retained;
     queue->saved_settings = queue->row.config || queue->row.paused || queue->row.draining;
 }
@@ -46,5 +46,7 @@ void task_usage_resize(struct queue *queue, struct task *task, uint64_t bytes);
 void task_usage_infer_retention(struct queue *queue);
 bool task_may_be_evicted(const struct apply *apply, const struct task *task);
 void task_usage_set_evictable(struct queue *queue, struct task *task, bool evictable);
+/* Sets the `result_kind` of a task that was completed with a result below level 11. */
+void task_usage_mark_result(struct queue *queue, struct task *task);
 
 #endif
