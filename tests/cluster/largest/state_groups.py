@@ -46,7 +46,7 @@ def large_group(trial):
     trial.write("group.broadcast_ack", "the last one", **acks[-1])
     trial.read("group.broadcast_get", group=GROUP, number=number)
     trial.burst([trial.request("group.broadcast", **broadcast)] * limit("GROUP_BROADCASTS_KEPT"),
-                also=lambda response: response.status == 409)
+                also=lambda response: response.status in (409, 429))
     trial.read("group.broadcasts", group=GROUP, member=members[0]["id"])
     trial.fill("group.leave", members[DELETED_MEMBERS_MAX:])
     trial.write("group.delete", group=GROUP, force=True)

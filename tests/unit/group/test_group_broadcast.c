@@ -1,6 +1,7 @@
 // links: api lib support
 /* Broadcasts: of whom it is still expected that they acknowledge one, the bounds of what is kept, and that
  * who waits for the end of one hears of it. */
+#include "coord/level.h"
 #include "coord/primitive/group/rows/broadcast_row.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/group/group_world.h"
@@ -104,10 +105,27 @@ static void each_counts_for_its_own_time(void **state)
     assert_int_equal(open_for(world, "a"), 0);
 }
 
-/* It makes room for a newer one while somebody may be waiting for its end. */
+static void only_ended_broadcasts_make_room(void **state)
+{
+    struct coord_world *world = *state;
+    join(world, "a");
+    GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n','timeout':'1h'}");
+    for (int i = 0; i < 2 * GROUP_BROADCASTS_KEPT; i++) /* These have no recipients, so they end immediately. */
+        assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n','tag':'t'}"), OUTCOME_CREATED);
+    assert_int_equal(open_for(world, "a"), 1);
+    for (int i = 1; i <= GROUP_BROADCASTS_KEPT; i++)
+        assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n','timeout':'1s'}"), i < GROUP_BROADCASTS_KEPT ? OUTCOME_CREATED : OUTCOME_GROUP_FULL);
+    assert_int_equal(open_for(world, "a"), GROUP_BROADCASTS_KEPT);
+    world->time_ms += 1000; /* Their timers have yet to run. */
+    assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n'}"), OUTCOME_CREATED);
+    assert_int_equal(open_for(world, "a"), 2);
+}
+
+/* Below level 11, it makes room for a newer one while somebody may be waiting for its end. */
 static void what_is_forgotten_is_over(void **state)
 {
     struct coord_world *world = *state;
+    level_begin(world->rows, 10);
     join(world, "a");
     for (int i = 0; i < GROUP_BROADCASTS_KEPT; i++)
         assert_int_equal(do_telling(world, GROUP_BROADCAST_DONE, "group.broadcast",
@@ -121,7 +139,7 @@ static void what_is_forgotten_is_over(void **state)
     coord_check(world->rows, &world->arena);
 }
 
-/* With 7,000 members: four broadcasts have 28,000 rows of acknowledgements; a fifth makes room. */
+/* With 7,000 members: four broadcasts have 28,000 rows of acknowledgements; a fifth replaces one that has ended. */
 static void acknowledgements_of_many_are_bounded(void **state)
 {
     struct coord_world *world = *state;
@@ -133,7 +151,8 @@ static void acknowledgements_of_many_are_bounded(void **state)
     }
     for (int i = 0; i < 6; i++) {
         do_telling(world, GROUP_BROADCAST_SENT, "group.broadcast", "{\"group\":\"g\",\"name\":\"n\"}");
-        assert_int_equal(world->outcome, OUTCOME_CREATED);
+        assert_int_equal(world->outcome, i == 4 ? OUTCOME_GROUP_FULL : OUTCOME_CREATED);
+        if (i == 4) world->time_ms += 3600000;
         struct apply apply;
         struct group group;
         apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);
@@ -152,6 +171,7 @@ int main(void)
         COORD_TEST(who_is_late_hears_of_what_is_satisfied),
         COORD_TEST(it_is_over_when_all_have_acknowledged_it),
         COORD_TEST(each_counts_for_its_own_time),
+        COORD_TEST(only_ended_broadcasts_make_room),
         COORD_TEST(what_is_forgotten_is_over),
         COORD_TEST(acknowledgements_of_many_are_bounded),
     };

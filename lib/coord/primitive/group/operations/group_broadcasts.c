@@ -120,6 +120,10 @@ void group_broadcast(struct apply *apply, const void *arguments)
                      slice_text(DETAIL(
                          apply, OLD_BROADCAST_TWICE,
                          "a transaction can send only one broadcast per group; send the others separately")));
+    } else if (!broadcast_fits(&group)) {
+        group_refuse(&group, NULL, OUTCOME_GROUP_FULL,
+                     SLICE("the group has too many open broadcasts; retry when one has been acknowledged or "
+                           "has reached its timeout"));
     } else {
         broadcast = broadcast_send(&group, args);
         apply_answer(apply, OUTCOME_CREATED, &group_broadcast_view_record,

@@ -95,6 +95,32 @@ bool broadcast_preview(struct apply *apply, struct broadcast *broadcast)
     return true;
 }
 
+static bool is_full(const struct group_row *row)
+{
+    uint64_t most = row->counts[MEMBER_ALIVE] + row->counts[MEMBER_SUSPECT];
+    return row->broadcasts >= GROUP_BROADCASTS_KEPT || row->targets + most > TARGETS_KEPT_MAX;
+}
+
+static bool must_stay(struct apply *apply, const struct broadcast *broadcast)
+{
+    return broadcast->state == BROADCAST_OPEN && rule_holds(apply, RULE_OPEN_BROADCASTS_KEPT) &&
+           !due_has_passed(apply, broadcast->ends_ms);
+}
+
+bool broadcast_fits(struct group *group)
+{
+    struct key from = broadcast_key(KEY_BROADCAST, group->name, 0);
+    struct group_row rest = group->row;
+    struct broadcast each;
+    if (!rule_holds(group->apply, RULE_OPEN_BROADCASTS_KEPT)) return true;
+    while (is_full(&rest) && broadcast_next(group, &from, &each)) {
+        if (must_stay(group->apply, &each)) continue;
+        rest.broadcasts--;
+        rest.targets -= each.targeted;
+    }
+    return !is_full(&rest);
+}
+
 struct broadcast broadcast_send(struct group *group, const struct group_broadcast_args *args)
 {
     struct apply *apply = group->apply;
@@ -108,10 +134,8 @@ struct broadcast broadcast_send(struct group *group, const struct group_broadcas
                                   .state = BROADCAST_OPEN,
                                   .sent_ms = apply->time_ms,
                                   .ends_ms = apply->time_ms + args->timeout_ms};
-    uint64_t most = group->row.counts[MEMBER_ALIVE] + group->row.counts[MEMBER_SUSPECT];
-    while ((group->row.broadcasts >= GROUP_BROADCASTS_KEPT || group->row.targets + most > TARGETS_KEPT_MAX) &&
-           broadcast_next(group, &from, &oldest))
-        forget(group, &oldest);
+    while (is_full(&group->row) && broadcast_next(group, &from, &oldest))
+        if (!must_stay(apply, &oldest)) forget(group, &oldest);
     broadcast.targeted = add_recipients(group, args, broadcast.number);
     broadcast.wanted =
         args->count ? args->count : (broadcast.targeted * args->percent + PERCENT - 1) / PERCENT;

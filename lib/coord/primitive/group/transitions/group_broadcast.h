@@ -1,8 +1,9 @@
 /* Sends, acknowledges and ends broadcasts. The caller saves the group.
  *
  * The recipients are fixed when a broadcast is sent. They learn of it by watching the group or by listing
- * what they have not acknowledged, so it is delivered at least once, in order. A group keeps its last
- * GROUP_BROADCASTS_KEPT broadcasts, or fewer if they have very many recipients. */
+ * what they have not acknowledged, so it is delivered at least once, in order. A group keeps at most
+ * GROUP_BROADCASTS_KEPT broadcasts, or fewer if they have very many recipients. From level 11, it deletes only
+ * those that have ended. */
 #ifndef COORDD_COORD_PRIMITIVE_GROUP_BROADCAST_H
 #define COORDD_COORD_PRIMITIVE_GROUP_BROADCAST_H
 
@@ -10,7 +11,9 @@
 
 /* Ends a copy of the broadcast as its timer will, if that is due. Returns whether it did. */
 bool broadcast_preview(struct apply *apply, struct broadcast *broadcast);
-/* Sends a broadcast, after deleting the oldest ones if necessary. The group must have none from this
+/* Whether another broadcast fits, after deleting all that may be deleted. */
+bool broadcast_fits(struct group *group);
+/* Sends a broadcast that fits, after deleting the oldest ones if necessary. The group must have none from this
  * entry. */
 struct broadcast broadcast_send(struct group *group, const struct group_broadcast_args *args);
 /* Deletes all of the group's broadcasts. */
