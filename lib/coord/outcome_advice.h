@@ -117,7 +117,7 @@ ADVICE(CLAIM_LOST,
        "Stop working on the task, and claim the next one.")
 ADVICE(TASK_NOT_FOUND, "The task does not exist in this queue, or it has finished and has been deleted.",
        "Check the queue and the task ID, including the IDs in `after`. To keep results longer, raise "
-       "the queue's `retain_done` and `retain_max`.")
+       "the queue's `retain_done`, and `retain_max` if it is set.")
 ADVICE(QUEUE_NOT_FOUND, "The queue does not exist.",
        "Check the name. Enqueuing a task or setting the configuration creates a queue.")
 ADVICE(QUEUE_FULL, "The queue has reached its `max_len`.",
@@ -144,8 +144,8 @@ ADVICE(MEMBER_FENCED, "Another process has joined the group with the same member
 ADVICE(MEMBER_UNKNOWN, "The group has no member with this ID.", "Check the ID. A member should join again.")
 ADVICE(MEMBER_ALIVE, "A live member has this ID, and the request set `on_conflict=reject`.",
        "Retry until the old membership has ended, or use a different ID.")
-ADVICE(GROUP_FULL, "The group has its maximum number of members.",
-       "Retry after a member has left, or raise the group's limit.")
+ADVICE(GROUP_FULL, "The group has its maximum number of members or of open broadcasts.",
+       "Retry after a member has left or a broadcast has ended, or raise the group's `max_members`.")
 ADVICE(GROUP_NOT_EMPTY,
        "The group cannot be deleted, or its number of shards changed, while members are using it.",
        "Let the members leave, and then repeat the request.")
@@ -275,7 +275,8 @@ ADVICE(OUTCOME_UNKNOWN,
        "Retry with the same `Idempotency-Key`. Without a key, read the state before you repeat a write that "
        "must not happen twice.")
 ADVICE(STORAGE_FULL,
-       "The disk or the state's memory map is full. Reads, renewals, releases and deletes still work.",
+       "The disk or the state's memory map is full, or the disk is too full for new tasks. Reads, renewals, "
+       "releases and deletes still work.",
        "Delete data or add disk space. The node then accepts writes again automatically.")
 ADVICE(MIN_REVISION_AHEAD, "The node did not apply the revision in `min_revision` or `since` in time.",
        "Retry, preferably on another node.")

@@ -126,6 +126,53 @@ static enum space_level quorum_level(const struct node *node)
     return counts[SPACE_FULL] ? SPACE_FULL : SPACE_AMPLE;
 }
 
+/* New tasks leave this much space to grants and results. It is small for a small state, so that a new cluster
+ * accepts tasks on any disk. On a large disk, SPACE_LOW comes well before it. */
+static uint64_t reserve_bytes(const struct ledger *ledger, uint64_t used_bytes)
+{
+    return lesser(2 * used_bytes, larger(SCARCE_BYTES, ledger->low_bytes / 2));
+}
+
+/* A peer does not report the unused part of its state file, so this assumes that it stores as much as this node. */
+static uint64_t available_at(const struct node *node, uint64_t id, uint64_t used_bytes)
+{
+    if (id == node->identity.node) {
+        bool copies = ledger_has_copy(node, SPACE_FOR_BACKUP) || ledger_has_copy(node, SPACE_FOR_COMPACTION);
+        return ledger_available_bytes(node) + (copies ? used_bytes : 0);
+    }
+    const struct peer_info *peer = peer_info_find(node, id);
+    if (!peer || !peer->has_health) return UINT64_MAX;
+    uint64_t total = peer->health.free_bytes + peer->health.data_bytes;
+    return total - lesser(total, used_bytes + node->view.log_bytes);
+}
+
+/* Returns the most space that a quorum of the connected voters has, or UINT64_MAX if they are too few. */
+static uint64_t available_to_quorum(const struct node *node, uint64_t used_bytes)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    uint64_t sorted[RAFT_MEMBERS_MAX];
+    size_t count = 0, quorum = raft_config_quorum(config);
+    for (size_t i = 0; i < config->member_count; i++) {
+        uint64_t id = config->members[i].node;
+        if (config->members[i].membership != RAFT_VOTER) continue;
+        if (id != node->identity.node && !peers_state(node->peers, id).up) continue;
+        uint64_t bytes = available_at(node, id, used_bytes);
+        size_t place = count++;
+        for (; place && sorted[place - 1] < bytes; place--) sorted[place] = sorted[place - 1];
+        sorted[place] = bytes;
+    }
+    return quorum && count >= quorum ? sorted[quorum - 1] : UINT64_MAX;
+}
+
+static void measure_task_room(struct node *node, struct state_space state)
+{
+    struct ledger *ledger = &node->disk.ledger;
+    uint64_t used = state.file_bytes - state.free_bytes;
+    uint64_t available = available_to_quorum(node, used), reserve = reserve_bytes(ledger, used);
+    ledger->lacks_task_room = available < reserve;
+    ledger->task_room_bytes = available - lesser(available, reserve);
+}
+
 /* The wait is bounded, because the deletes that could free the disk may be queued behind the held writes. */
 bool ledger_awaits_successor(const struct node *node)
 {
@@ -214,6 +261,7 @@ bool ledger_measure(struct node *node)
     ledger->level = own_level(node);
     ledger->quorum_level = quorum_level(node);
     track_copies(node, state);
+    measure_task_room(node, state);
     publish(node, state);
     if (was_full == (ledger->level == SPACE_FULL)) return false;
     if (!was_full) ledger->full_ms = node->now_ms;

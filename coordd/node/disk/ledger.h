@@ -34,6 +34,8 @@ struct ledger {
     bool map_full, map_critical;    /* See struct state_space. */
     uint64_t free_bytes;            /* The free space of the volume. */
     uint64_t low_bytes, low_due_ms; /* The threshold of SPACE_LOW, and when to compute it again. */
+    bool lacks_task_room;           /* New tasks would use the reserve for grants and results. */
+    uint64_t task_room_bytes;       /* The space that a quorum has above that reserve. */
     struct reservation reservations[SPACE_USES];
 };
 

@@ -37,6 +37,26 @@ static bool is_client_request(const struct operation *operation, const void *arg
            (first && is_client_request(first->operation, first->args));
 }
 
+/* The actions of on_expire do not count, because they are part of a grant. */
+static bool has_operation(const struct operation *operation, const void *args, const char *name)
+{
+    const struct operation_item *part;
+    if (strcmp(operation->name, name) == 0) return true;
+    if (record_field(operation->args, SLICE("on_expire"))) return false;
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+        if (has_operation(part->operation, part->args, name)) return true;
+    return false;
+}
+
+/* A transaction that completes a task may use the reserve for the task's successors. */
+static bool adds_work(const struct operation *operation, const void *args)
+{
+    return (has_operation(operation, args, "queue.enqueue") ||
+            has_operation(operation, args, "queue.enqueue_many") ||
+            has_operation(operation, args, "schedule.run")) &&
+           !has_operation(operation, args, "queue.complete");
+}
+
 /* Workers may finish their tasks in a full store, although results and dead-letter copies need space. A node
  * survives the end of its disk but not the end of its map, so it stops dispatching tasks before that. */
 static const char *shortage(const struct node *node, const struct operation *operation, const void *args)
@@ -48,9 +68,12 @@ static const char *shortage(const struct node *node, const struct operation *ope
     if (!space_is_needed(operation, args)) return NULL;
     if (ledger->level == SPACE_FULL) return ledger->disk_full ? SPACE_DISK_DETAIL : map_detail;
     /* Voters that are full soon cannot append to their logs. Without a quorum, not even deletes would commit. */
-    return node->disk.ledger.quorum_level == SPACE_FULL
-               ? "too many voters have a full disk; delete data, or enlarge their disks"
-               : NULL;
+    if (ledger->quorum_level == SPACE_FULL)
+        return "too many voters have a full disk; delete data, or enlarge their disks";
+    if (ledger->lacks_task_room && adds_work(operation, args))
+        return "the remaining disk space is reserved for grants and results; purge tasks, delete other data, "
+               "or enlarge the disks";
+    return NULL;
 }
 
 const char *space_refusal(struct node *node, const struct operation *operation, const void *args)

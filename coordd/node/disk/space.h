@@ -18,7 +18,7 @@ bool space_admits(struct node *node, const struct operation *operation, const vo
 #define SPACE_DISK_DETAIL "free some space on the disk of the data directory; no restart is needed"
 /* The leader does not tell a follower what is full. */
 #define SPACE_LEADER_DETAIL                                                                                  \
-    "the disk or the memory map of the state is full on the leader or on too many voters; see `coordd "      \
-    "status`"
+    "the disk or the memory map of the state is full on the leader or on too many voters, or too full for "  \
+    "new tasks; see `coordd status`"
 
 #endif

@@ -84,6 +84,6 @@ void deferred_work_propose_timers(struct node *node)
 {
     if (deferred_work_timer_in_ms(node) != 0) return;
     node->leader.deferred.timer_term = node->leader.term;
-    node->leader.deferred.timer_index = node_propose(
-        node, operation_timer, &(struct timer_args){node->disk.ledger.level == SPACE_FULL}, 0, 0);
+    struct timer_args args = {node->disk.ledger.level == SPACE_FULL || node->disk.ledger.lacks_task_room};
+    node->leader.deferred.timer_index = node_propose(node, operation_timer, &args, 0, 0);
 }

@@ -59,7 +59,7 @@ static const char *diagnose(void)
     struct diagnosis diagnosis = {
         .apply = &apply, .recent = &recent, .missing_voters = "", .history_short = history_short};
     recent_events_refresh(&recent, world->rows);
-    object_survey_step(&survey, &apply);
+    object_survey_step(&survey, &apply, UINT64_MAX);
     diagnosis_run(&diagnosis, &view);
     object_survey_report(&survey, &apply, &diagnosis.findings);
     findings_show(&diagnosis.findings, &arena, &view);

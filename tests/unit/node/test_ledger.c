@@ -55,6 +55,27 @@ static void the_warning_scales_with_the_volume(void **state)
     assert_int_equal(measure(*state, 100, 200), SPACE_SCARCE);
 }
 
+static void report_free(struct node *node, uint64_t id, uint64_t mib)
+{
+    node->cluster.peer_infos.slots[id].has_health = true;
+    node->cluster.peer_infos.slots[id].health.free_bytes = mib * MIB;
+}
+
+static void new_tasks_need_a_quorum_above_the_reserve(void **state)
+{
+    struct node *node = *state;
+    fake.state.space.file_bytes = 1000 * MIB;
+    report_free(node, 2, 1600);
+    report_free(node, 3, 1400);
+    measure(node, 600, 100000);
+    assert_int_equal(node->disk.ledger.task_room_bytes, 88 * MIB);
+    assert_string_equal(fate_of(node, "queue.enqueue"), "proposed");
+    report_free(node, 2, 1500);
+    assert_string_equal(fate_of(node, "queue.enqueue"), "rejected");
+    assert_string_equal(fate_of(node, "schedule.run"), "rejected");
+    assert_string_equal(fate_of(node, "lock.acquire"), "proposed");
+}
+
 static void space_is_granted_only_once(void **state)
 {
     struct node *node = *state;
@@ -117,6 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_warning_scales_with_the_volume, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(new_tasks_need_a_quorum_above_the_reserve, set_up, tear_down),
         cmocka_unit_test_setup_teardown(space_is_granted_only_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_follower_counts_only_if_the_quorum_needs_it, set_up,
                                         tear_down),

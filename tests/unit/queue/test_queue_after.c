@@ -4,6 +4,8 @@
 #include "coord/thresholds.h"
 #include "tests/unit/queue/queue_world.h"
 
+#define WHOLE ",\"result_omitted\":false,\"result_truncated\":false,\"queue\":null"
+
 #define Q "'queue':'q'"
 
 #define N(id) ((unsigned long long)(id))
@@ -67,8 +69,8 @@ static void a_task_waits_for_all_that_it_needs_and_gets_their_results(void **sta
     assert_state(world, 3, TASK_READY);
     assert_int_equal(task_of(world, 1).dependants, 1);
     assert_true(claim(world));
-    SAYS("\"inputs\":[{\"id\":\"1\",\"state\":\"done\",\"result\":{\"one\":1}},"
-         "{\"id\":\"2\",\"state\":\"done\",\"result\":\"two\"}]");
+    SAYS("\"inputs\":[{\"id\":\"1\",\"state\":\"done\",\"result\":{\"one\":1}" WHOLE "},"
+         "{\"id\":\"2\",\"state\":\"done\",\"result\":\"two\"" WHOLE "}]");
     complete(world, 3, "3");
     assert_int_equal(task_of(world, 1).dependants + task_of(world, 2).dependants, 0);
     assert_int_equal(edges(world), 0);
@@ -151,8 +153,8 @@ static void some_run_nevertheless(void **state)
     settle(world);
     assert_state(world, 3, TASK_READY);
     assert_true(claim(world));
-    SAYS("\"inputs\":[{\"id\":\"1\",\"state\":\"cancelled\",\"result\":null},"
-         "{\"id\":\"2\",\"state\":\"dead\",\"result\":null}]");
+    SAYS("\"inputs\":[{\"id\":\"1\",\"state\":\"cancelled\",\"result\":null" WHOLE "},"
+         "{\"id\":\"2\",\"state\":\"dead\",\"result\":null" WHOLE "}]");
 }
 
 static void some_are_held_until_it_is_redriven_and_done(void **state)

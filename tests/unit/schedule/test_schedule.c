@@ -141,6 +141,7 @@ static void overlap_skip_waits_for_the_end(void **state)
 static void overlap_allow_piles_nothing_up_on_a_full_disk(void **state)
 {
     struct coord_world *world = begin(state);
+    level_begin(world->rows, 10);
     put(world, "{\"schedule\":\"s\",\"queue\":\"q\",\"every\":\"10s\",\"overlap\":\"allow\"}");
     for (int i = 0; i < 3; i++) {
         world->time_ms += 10 * SECOND;
@@ -153,6 +154,17 @@ static void overlap_allow_piles_nothing_up_on_a_full_disk(void **state)
     counts(world, 2, 2, 0);
     pass(world, 20 * SECOND);
     counts(world, 4, 2, 0);
+}
+
+static void a_run_waits_for_disk_space(void **state)
+{
+    struct coord_world *world = begin(state);
+    put(world, "{\"schedule\":\"s\",\"queue\":\"q\",\"every\":\"1h\"}");
+    world->time_ms += 3600 * SECOND;
+    coord_world_do(world, "due", "{\"storage_full\":true}");
+    counts(world, 0, 0, 0);
+    pass(world, 10 * SECOND);
+    counts(world, 1, 0, 0);
 }
 
 static void overlap_queue_one_runs_after_it(void **state)
@@ -451,6 +463,7 @@ int main(void)
         COORD_TEST(jitter_puts_off),
         COORD_TEST(overlap_skip_waits_for_the_end),
         COORD_TEST(overlap_allow_piles_nothing_up_on_a_full_disk),
+        COORD_TEST(a_run_waits_for_disk_space),
         COORD_TEST(overlap_queue_one_runs_after_it),
         COORD_TEST(overlap_queue_one_runs_after_a_failure),
         COORD_TEST(overlap_cancel_running_ends_it_first),

@@ -152,7 +152,7 @@ static const char *warning(enum finding_code code)
     struct findings findings = {0};
     struct apply apply;
     apply_begin(&apply, world->rows, &texts, world->index, 1, world->time_ms);
-    object_survey_step(&survey, &apply);
+    object_survey_step(&survey, &apply, UINT64_MAX);
     object_survey_report(&survey, &apply, &findings);
     const char *object =
         findings.counts[code] ? TEXT("%.*s", SLICE_ARGS(findings.worst[code][0]->object)) : "";

@@ -145,6 +145,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_CAPACITY_LOW] = {"capacity_low", "warning",
                               "Give the nodes more memory, or add an observer. Also check their open file "
                               "limit, --connections-max and --streams-max."},
+    /* Tasks take more than half as much space as is left for new ones. When none is left, enqueues fail and
+     * scheduled runs wait. The problem names the largest queue. */
+    [FINDING_QUEUE_LARGE] = {"queue_large", "warning",
+                             "Purge the tasks that you do not need, lower the queue's retain_done or "
+                             "retain_dead, or enlarge the disks."},
     /* A member's disk is more than 80% full and has less than 1 GiB free. A disk with less than 112 MiB
      * free always counts as low. */
     [FINDING_DISK_LOW] = {"disk_low", "warning",

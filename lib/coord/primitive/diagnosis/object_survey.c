@@ -67,12 +67,39 @@ static struct slice cause_of_backlog(struct queue *queue)
     return slice_take_until(&first_cause(queue)->detail, '.');
 }
 
+static void note_size(struct survey_pass *pass, const struct queue *queue)
+{
+    pass->task_bytes += queue->row.bytes;
+    if (queue->row.bytes <= pass->largest_queue.bytes) return;
+    pass->largest_queue.name = arena_copy(&pass->texts, queue->name);
+    pass->largest_queue.bytes = queue->row.bytes;
+    pass->largest_queue.done = queue->row.counts[TASK_DONE];
+    pass->largest_queue.dead = queue->row.counts[TASK_DEAD];
+    pass->largest_queue.live = queue_live(&queue->row);
+}
+
+static void inspect_task_room(struct survey_pass *pass, struct apply *apply, uint64_t room_bytes)
+{
+    if (pass->task_bytes <= room_bytes / 2) return;
+    struct slice room =
+        room_bytes
+            ? arena_printf(apply->arena, "The disks have %s left for new tasks", units_bytes(room_bytes).text)
+            : SLICE("The disks have no space for new tasks, so enqueues fail and scheduled runs wait");
+    keep(pass, (struct finding){.code = FINDING_QUEUE_LARGE}, "queue", pass->largest_queue.name,
+         arena_printf(apply->arena, "has %s in %llu unfinished, %llu done and %llu dead tasks. %.*s",
+                      units_bytes(pass->largest_queue.bytes).text,
+                      (unsigned long long)pass->largest_queue.live,
+                      (unsigned long long)pass->largest_queue.done,
+                      (unsigned long long)pass->largest_queue.dead, SLICE_ARGS(room)));
+}
+
 static void inspect_queue(struct survey_pass *pass, struct apply *apply, struct slice name)
 {
     struct queue queue;
     queue_load(&queue, apply, name);
     unsigned long long ready = queue.row.counts[TASK_READY], dead = queue.row.counts[TASK_DEAD];
     pass->dead_tasks += dead;
+    note_size(pass, &queue);
     if (dead)
         keep(pass, (struct finding){.code = FINDING_DEAD_TASKS, .score = dead}, "queue", name,
              arena_printf(apply->arena, "has %llu dead task%s", dead, dead == 1 ? "" : "s"));
@@ -243,7 +270,7 @@ static void free_pass(struct survey_pass *pass)
     arena_free(&pass->texts);
 }
 
-void object_survey_step(struct object_survey *survey, struct apply *apply)
+void object_survey_step(struct object_survey *survey, struct apply *apply, uint64_t task_room_bytes)
 {
     struct slice key, value;
     if (!survey->next_queue.size) survey->next_queue = key_of(KEY_QUEUE);
@@ -269,6 +296,7 @@ void object_survey_step(struct object_survey *survey, struct apply *apply)
         survey->last_quota = arena_copy(&survey->running.texts, use.name);
         return;
     }
+    inspect_task_room(&survey->running, apply, task_room_bytes);
     free_pass(&survey->finished);
     *survey = (struct object_survey){.finished = survey->running};
 }

@@ -20,7 +20,11 @@ struct survey_pass {
     uint64_t counts[FINDING_CODES];
     uint64_t
         oldest_ready_ms; /* The longest wait in a queue that is neither paused nor a dead-letter queue. */
-    uint64_t dead_tasks;
+    uint64_t dead_tasks, task_bytes;
+    struct {
+        struct slice name;
+        uint64_t bytes, done, dead, live;
+    } largest_queue;
 };
 
 /* A struct of zeroes is ready for use. */
@@ -30,7 +34,8 @@ struct object_survey {
     struct slice next_znode, last_quota;
 };
 
-void object_survey_step(struct object_survey *survey, struct apply *apply);
+/* `task_room_bytes` is the disk space that is left for new tasks. */
+void object_survey_step(struct object_survey *survey, struct apply *apply, uint64_t task_room_bytes);
 /* Adds the findings about the objects that the caller of `apply` may read. They are valid until the next step. */
 void object_survey_report(const struct object_survey *survey, const struct apply *apply,
                           struct findings *findings);

@@ -297,6 +297,7 @@ enum { QUOTA_RETRY_MS = 10 * 1000 };
 
 static bool waits_for_quota(const struct schedule *schedule)
 {
+    if (schedule->apply->storage_full && rule_holds(schedule->apply, RULE_PROMISES_RETAINED)) return true;
     struct storage_quota quota = storage_quota_of(schedule->apply, "/queues/", schedule->row.config->queue);
     return !storage_quota_has_reserve(&quota.use) && rule_holds(schedule->apply, RULE_QUOTA_RESERVE);
 }

@@ -47,9 +47,11 @@ static const struct field view_fields[] = {
           .about = "False while existing data is still being added to `bytes`."),
     FIELD(6, UINT, quota_view, row.revision, "revision",
           .about = "Revision at which the quota was last set."),
-    FIELD(7, UINT, quota_view, use.evictable, "evictable_bytes", .level = 7,
-          .about = "The part of `bytes` that is in finished tasks with the default retention, which are "
-                   "deleted when a write needs their space."),
+    FIELD(
+        7, UINT, quota_view, use.evictable, "evictable_bytes", .level = 7,
+        .about =
+            "The part of `bytes` that is in finished tasks without a result and with the default retention, "
+            "which are deleted when a write needs their space."),
 };
 const struct record quota_record = RECORD("quota", quota_view, view_fields);
 
