@@ -345,7 +345,8 @@ static bool set_shown(struct argument *argument, const struct field *field, stru
 
 /* GET shows the defaults of a queue's retain_dead and retain_max also while they are not set. Sending that response back
  * must not set them, because they would then delete tasks. */
-static bool is_unset_limit(const struct argument *argument, struct slice object, const struct field *field, struct slice value)
+static bool is_unset_limit(const struct argument *argument, struct slice object, const struct field *field,
+                           struct slice value)
 {
     uint64_t number;
     return field && (strcmp(field->name, "retain_dead") == 0 || strcmp(field->name, "retain_max") == 0) &&
@@ -363,7 +364,9 @@ static enum taken take_shown(struct argument *argument, struct slice object, str
     const struct field *field = record_field(record, name), *setting = shown_as(record, name);
     const struct field *named = field ? field : setting;
     if (is_unset_limit(argument, object, named, value))
-        return setting_null(&argument->setting, named) || argument_refuse_complaint(argument, named) ? TAKEN : TAKEN_REFUSED;
+        return setting_null(&argument->setting, named) || argument_refuse_complaint(argument, named)
+                   ? TAKEN
+                   : TAKEN_REFUSED;
     if (!field && setting) return set_shown(argument, setting, value) ? TAKEN : TAKEN_REFUSED;
     if (!field && slice_is(name, "config") && record_field(argument->shown, name) && value.data[0] == OBJECT)
         return body_parse_fields(argument, value) ? TAKEN : TAKEN_REFUSED;

@@ -22,12 +22,13 @@ def text() -> str:
 
 def has_problem(client: Any, words: str) -> bool:
     problems = client.request("GET", "/v1/cluster")[2]["problems"]
-    return any(each["code"] == "queue_large" and each["object"] == "/queues/jobs" and words in each["detail"] for each in problems)
+    return any((each["code"], each["object"]) == ("queue_large", "/queues/jobs") and words in each["detail"] for each in problems)
 
 
 def work(client: Any, state: str) -> None:
     task, = client.request("POST", f"{QUEUE}/claim?worker=w&ttl=1h")[2]["tasks"]
-    action, body = ("complete", {"result": text()}) if state == "done" else ("fail", {"error": text()[:16_000], "permanent": True})
+    failure = {"error": text()[:16_000], "permanent": True}
+    action, body = ("complete", {"result": text()}) if state == "done" else ("fail", failure)
     assert client.request("POST", f"{QUEUE}/tasks/{task['id']}/{action}?token={task['token']}", body)[0] == 200
 
 

@@ -138,8 +138,8 @@ def lets_go(tmp_path, small_disk):
         assert client.request("PUT", "/v1/schedules/tick?queue=ticks&every=1s&overlap=allow")[0] == 201
         fill(small_disk)
         grow(client, tokens, 507)
-        until(lambda: datetime.fromisoformat(client.request("GET", "/v1/schedules/tick")[2]["next"]).timestamp() < time.time() - 1,
-              "no tasks pile up")
+        until(lambda: datetime.fromisoformat(client.request("GET", "/v1/schedules/tick")[2]["next"]).timestamp()
+              < time.time() - 1, "no tasks pile up")
         assert client.request("DELETE", "/v1/schedules/tick")[0] == 204
         _, _, answer = client.request("POST", "/v1/locks/refused/acquire?ttl=1h")
         assert answer["code"] == "storage_full" and not answer["retryable"]

@@ -42,7 +42,8 @@ def test_a_worker_fetches_omitted_results(node: Any, client: Any, tmp_path: Any,
     else:
         assert ended(client("work", "jobs", "--tasks", 1, "--", "sh", "-c", 'cat "$COORD_TASK_FILE" >task'))[0] == 0
         text = (tmp_path / "task").read_text()
-    assert [(each["result"], each["result_omitted"]) for each in json.loads(text)["inputs"]] == [(result, False) for result in RESULTS]
+    inputs = json.loads(text)["inputs"]
+    assert [(each["result"], each["result_omitted"]) for each in inputs] == [(result, False) for result in RESULTS]
 
 
 @pytest.mark.parametrize("script, truncated", [(LONG_OUTPUT, True), ("printf 'caf\\351'", False)])

@@ -184,7 +184,7 @@ void availability_run(void)
     choose_scenario();
     availability_start_cluster(scenario->bulk_count || scenario->load, scenario->needs_data);
     programs_open();
-    if (!scenario->fills) programs_add_waiters();
+    if (!scenario->fills) programs_add_waiters(!scenario->lacks_task_room);
     if (scenario->load) programs_add_load(scenario->load, draw(2));
     if (scenario->writes_everywhere) programs_add_writers_everywhere();
     subscribers_open();

@@ -32,6 +32,7 @@ struct scenario {
     bool hits_all;          /* Every node is a victim, instead of a minority. */
     bool recovers;          /* The victims must catch up while the fault lasts. */
     bool trims;             /* All disks are small, so the history may shrink. */
+    bool lacks_task_room;   /* The disks are too full for new tasks, so no program uses a queue. */
     bool fills;             /* All disks become full, so writes may fail until a client deletes data. */
     bool needs_data;        /* The cluster starts with a few megabytes. */
     bool changes;           /* `afflict` is repeated every few seconds. */
@@ -66,7 +67,7 @@ struct tally {
 
 void programs_open(void);
 /* Adds long polls, and workers, candidates and lock waiters that compete with each other. */
-void programs_add_waiters(void);
+void programs_add_waiters(bool with_tasks);
 /* The writers use all nodes if `spreads` is set, and otherwise one follower. */
 void programs_add_load(size_t bytes_per_ms, bool spreads);
 void programs_add_writers_everywhere(void);

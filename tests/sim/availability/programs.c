@@ -317,12 +317,14 @@ void programs_open(void)
     add(&steady_writer, node_at(world.node_count - 1), STEADY_VALUE_BYTES);
 }
 
-void programs_add_waiters(void)
+void programs_add_waiters(bool with_tasks)
 {
     for (size_t n = 1; n <= world.node_count; n++) add(&long_poll, &nodes[n], 0);
-    for (size_t i = 0; i < sizeof competing_jobs / sizeof *competing_jobs; i++)
+    for (size_t i = 0; i < sizeof competing_jobs / sizeof *competing_jobs; i++) {
+        if (competing_jobs[i].next_call == work && !with_tasks) continue;
         for (size_t place = 0; place < 2; place++) add(&competing_jobs[i], node_at(i + place), 0);
-    add(&producer, node_at(world.node_count - 1), 0);
+    }
+    if (with_tasks) add(&producer, node_at(world.node_count - 1), 0);
 }
 
 void programs_add_load(size_t bytes_per_ms, bool spreads)

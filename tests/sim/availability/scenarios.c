@@ -201,6 +201,7 @@ const struct scenario scenarios[] = {
     {.name = "repair", .afflict = repair_slowly, .needs_data = true, .recovers = true},
     {.name = "repair from small disks",
      .afflict = repair_from_small_disks,
+     .lacks_task_room = true,
      .needs_data = true,
      .recovers = true,
      .trims = true},

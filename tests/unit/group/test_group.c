@@ -336,7 +336,8 @@ static void broadcasts_are_bounded(void **state)
     struct coord_world *world = *state;
     join_many(world, "g", 0, 1);
     for (int i = 0; i < GROUP_BROADCASTS_KEPT + 5; i++)
-        assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n'}"), i < GROUP_BROADCASTS_KEPT ? OUTCOME_CREATED : OUTCOME_GROUP_FULL);
+        assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n'}"),
+                         i < GROUP_BROADCASTS_KEPT ? OUTCOME_CREATED : OUTCOME_GROUP_FULL);
     struct apply apply;
     struct group group;
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);

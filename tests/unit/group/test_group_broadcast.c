@@ -110,11 +110,14 @@ static void only_ended_broadcasts_make_room(void **state)
     struct coord_world *world = *state;
     join(world, "a");
     GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n','timeout':'1h'}");
-    for (int i = 0; i < 2 * GROUP_BROADCASTS_KEPT; i++) /* These have no recipients, so they end immediately. */
-        assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n','tag':'t'}"), OUTCOME_CREATED);
+    for (int i = 0; i < 2 * GROUP_BROADCASTS_KEPT;
+         i++) /* These have no recipients, so they end immediately. */
+        assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n','tag':'t'}"),
+                         OUTCOME_CREATED);
     assert_int_equal(open_for(world, "a"), 1);
     for (int i = 1; i <= GROUP_BROADCASTS_KEPT; i++)
-        assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n','timeout':'1s'}"), i < GROUP_BROADCASTS_KEPT ? OUTCOME_CREATED : OUTCOME_GROUP_FULL);
+        assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n','timeout':'1s'}"),
+                         i < GROUP_BROADCASTS_KEPT ? OUTCOME_CREATED : OUTCOME_GROUP_FULL);
     assert_int_equal(open_for(world, "a"), GROUP_BROADCASTS_KEPT);
     world->time_ms += 1000; /* Their timers have yet to run. */
     assert_int_equal(GROUP_DO(world, "group.broadcast", "{'group':'g','name':'n'}"), OUTCOME_CREATED);

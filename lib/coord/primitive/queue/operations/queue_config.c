@@ -50,7 +50,8 @@ static void set(struct queue *queue, const struct queue_put_args *args)
         queue->row.retains_done = !args->default_retain_done;
         queue->row.retains_cancelled = !args->default_retain_cancelled;
     }
-    if (rule_holds(queue->apply, RULE_PROMISES_RETAINED)) queue->row.retains_dead = !args->default_retain_dead;
+    if (rule_holds(queue->apply, RULE_PROMISES_RETAINED))
+        queue->row.retains_dead = !args->default_retain_dead;
     queue->row.set_revision = queue->apply->index;
     if (args->paused) queue->row.paused = args->paused == 2;
     if (args->draining) queue->row.draining = args->draining == 2;
@@ -137,7 +138,8 @@ void queue_patch(struct apply *apply, const void *arguments)
         names(&args, "retain_done") ? args.default_retain_done : !queue.row.retains_done;
     stored.default_retain_cancelled =
         names(&args, "retain_cancelled") ? args.default_retain_cancelled : !queue.row.retains_cancelled;
-    stored.default_retain_dead = names(&args, "retain_dead") ? args.default_retain_dead : !queue.row.retains_dead;
+    stored.default_retain_dead =
+        names(&args, "retain_dead") ? args.default_retain_dead : !queue.row.retains_dead;
     record_complete(&queue_patch_record, &args, &stored);
     put(apply, &args, names_dead_letter);
 }

@@ -125,7 +125,8 @@ static struct list overrides_of(const struct queue *queue)
     size_t count = 0;
     if (queue->row.retains_done) names[count++] = SLICE("retain_done");
     if (queue->row.retains_cancelled) names[count++] = SLICE("retain_cancelled");
-    if (!queue_keeps_dead(queue) && rule_holds(queue->apply, RULE_PROMISES_RETAINED)) names[count++] = SLICE("retain_dead");
+    if (!queue_keeps_dead(queue) && rule_holds(queue->apply, RULE_PROMISES_RETAINED))
+        names[count++] = SLICE("retain_dead");
     if (queue->row.config && !queue->row.default_retain_max) names[count++] = SLICE("retain_max");
     if (queue->config.group_order) names[count++] = SLICE("group_order");
     return (struct list){names, count};
