@@ -37,7 +37,7 @@ class Noise:
         call("POST", f"/v1/locks/noise-{slot}/acquire?ttl=1s", 409, 423)
         call("POST", f"/v1/elections/noise-{slot}/campaign?candidate=n{number}&ttl=1s", 409, 423)
         call("PUT", f"/v1/groups/noise-{slot % 3}/members/m{slot}?ttl=1s", 409)
-        call("POST", f"/v1/groups/noise-{slot % 3}/broadcast", 404, 409, body={"name": "n", "payload": number})
+        call("POST", f"/v1/groups/noise-{slot % 3}/broadcast", 404, 409, 429, body={"name": "n", "payload": number})
         call("PUT", "/v1/schedules/noise?queue=noise-0&every=1s")
         call("POST", f"/v1/queues/noise-{slot % 3}/tasks", body={"payload": number})
         for task in call("POST", f"/v1/queues/noise-{slot % 3}/claim?worker=noise&ttl=1s&max=3")["tasks"]:
