@@ -2,7 +2,7 @@
 #include "api/call/batch.h"
 
 #include "api/call/body.h"
-#include "api/call/empty_put.h"
+#include "api/call/empty_body.h"
 #include "base/base64.h"
 #include "base/blake2b.h"
 #include "base/hash.h"

@@ -3,7 +3,7 @@
 
 #include "api/call/condition.h"
 #include "api/call/decoded_size.h"
-#include "api/call/empty_put.h"
+#include "api/call/empty_body.h"
 #include "api/call/form.h"
 #include "base/base64.h"
 #include "base/json_read.h"

@@ -17,4 +17,9 @@ struct doubt {
 };
 CHAIN(doubt_chain, doubt);
 
+struct apply;
+/* Decides a doubt about stored settings with a new `apply`, which it only reads. Returns the error's message, or an
+ * empty string if the request may proceed. */
+struct slice doubt_decide(const struct doubt *doubt, struct apply *apply);
+
 #endif

@@ -1,6 +1,6 @@
 #include "api/call/result.h"
 
-#include "api/call/empty_put.h"
+#include "api/call/empty_body.h"
 #include "base/json_field.h"
 #include "coord/coord.h"
 

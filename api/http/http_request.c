@@ -1,7 +1,7 @@
 /* Turns an HTTP request into a call: it checks the head, finds the route and reads the arguments. */
 #include "api/http/http.h"
 
-#include "api/call/empty_put.h"
+#include "api/call/empty_body.h"
 #include "api/http/query.h"
 #include "api/http/route_advice.h"
 #include "base/check.h"

@@ -1,6 +1,6 @@
 #include "api/http/reply.h"
 
-#include "api/call/empty_put.h"
+#include "api/call/empty_body.h"
 #include "api/call/result.h"
 #include "api/http/plain.h"
 #include "coord/access/access.h"

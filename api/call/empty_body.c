@@ -1,4 +1,4 @@
-#include "api/call/empty_put.h"
+#include "api/call/empty_body.h"
 
 #include "base/check.h"
 #include "base/json_read.h"

@@ -1,6 +1,6 @@
 /* Recognizes the upload of an empty file, which would reset an object's settings or create an empty task. */
-#ifndef COORDD_API_CALL_EMPTY_PUT_H
-#define COORDD_API_CALL_EMPTY_PUT_H
+#ifndef COORDD_API_CALL_EMPTY_BODY_H
+#define COORDD_API_CALL_EMPTY_BODY_H
 
 #include "api/call/argument.h"
 #include "api/call/mailbox.h"
