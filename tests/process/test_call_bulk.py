@@ -68,6 +68,24 @@ def test_a_limit_bounds_the_total_and_a_cursor_resumes(node: Node, client: Start
     assert totals(client, "purge", "jobs", "group=a", f"cursor={first['cursor']}")["purged"] == 1250
 
 
+@pytest.mark.parametrize("limit", ["limit=1150", "limit:=1150"])
+def test_a_limit_may_exceed_that_of_one_request(node: Node, client: Start, limit: str) -> None:
+    fill(node, 1300)
+    cursor = totals(client, "purge", "jobs", "limit=100")["cursor"]
+    fill(node, 100)
+    result = totals(client, "purge", "jobs", limit, f"cursor={cursor}")
+    assert result["purged"] == 1150 and totals(client, "purge", "jobs", f"cursor={result['cursor']}")["purged"] == 50
+
+
+def test_a_kept_task_means_that_the_command_is_not_done(node: Node, client: Start) -> None:
+    node.request("POST", f"{QUEUE}/tasks", {"key": "k"})
+    task, = node.request("POST", f"{QUEUE}/claim")[2]["tasks"]
+    node.request("POST", f"{QUEUE}/tasks/{task['id']}/fail?token={task['token']}&permanent=true")
+    node.request("POST", f"{QUEUE}/tasks", {"key": "k"})
+    code, out, said = ended(client("queue", "redrive", "jobs", "--field", "kept"))
+    assert (code, out) == (1, "1\n") and "had to keep 1 of" in said
+
+
 def test_a_limited_deletion_of_keys_is_one_request(node: Node, client: Start) -> None:
     for key in "abc":
         node.request("PUT", f"/v1/kv/app/{key}", "v")

@@ -13,7 +13,8 @@ struct bulk {
     struct request request;
     struct buffer target, body; /* of the first request, without its `cursor` and `limit` */
     struct buffer next_target;
-    bool limited;
+    uint64_t page_max; /* the highest `limit` of one request, or 0 if the operation has no cursor */
+    bool limited, keeps_cursor;
     uint64_t limit; /* A limit that is not a plain number is 0, and so allows only the first request. */
     json_t *totals;
     uint64_t processed; /* the sum of all counts */
@@ -31,7 +32,7 @@ bool bulk_is_operation(const struct operation *operation)
 /* Returns true if each request has its own value of this argument. */
 static bool take_argument(struct bulk *bulk, struct slice name, struct slice value)
 {
-    if (!slice_is(name, "limit")) return slice_is(name, "cursor");
+    if (!slice_is(name, "limit")) return slice_is(name, "cursor") && !bulk->keeps_cursor;
     bulk->limited = !slice_is(value, "null");
     if (!number_from_text(value, &bulk->limit)) bulk->limit = 0;
     return true;
@@ -61,11 +62,13 @@ static void copy_object(struct bulk *bulk, struct slice object, struct arena *ar
 }
 
 /* The arguments can be in the query, and in a body that is a form or JSON. */
-static void copy_request(struct bulk *bulk)
+static void copy_request(struct bulk *bulk, const struct request *first, bool keeps_cursor)
 {
     struct arena arena = {0};
     struct json_fault fault;
-    struct slice query = slice_text(bulk->request.target), body = utf8_skip_bom(bulk->request.body);
+    struct slice query = slice_text(first->target), body = utf8_skip_bom(first->body);
+    bulk->keeps_cursor = keeps_cursor;
+    bulk->target.size = bulk->body.size = 0;
     buffer_add_slice(&bulk->target, slice_take_until(&query, '?'));
     copy_form(bulk, query, &bulk->target, '?');
     if (body.size && json_check(body, &arena, &fault) && json_trim(body).data[0] == '{')
@@ -75,17 +78,9 @@ static void copy_request(struct bulk *bulk)
     arena_free(&arena);
 }
 
-/* Returns false if no request follows. Without a cursor, `limit` is the size of one atomic request. */
-static bool prepare_next(struct bulk *bulk, const struct response *response)
+static void prepare(struct bulk *bulk, const char *cursor)
 {
-    const char *cursor = response_string(response, "cursor");
     struct buffer *target = &bulk->next_target;
-    if (!json_is_true(json_object_get(response->json, "more"))) return false;
-    if (bulk->limited && (!*cursor || bulk->processed >= bulk->limit)) {
-        cli_message(bulk->args, "stopped at the limit; to continue, repeat the command%s%s",
-                    *cursor ? " with cursor=" : "", cursor);
-        return false;
-    }
     target->size = 0;
     buffer_add_slice(target, buffer_slice(&bulk->target));
     if (*cursor) {
@@ -94,10 +89,24 @@ static bool prepare_next(struct bulk *bulk, const struct response *response)
     }
     if (bulk->limited) {
         target_parameter(target, "limit");
-        buffer_printf(target, "%llu", (unsigned long long)(bulk->limit - bulk->processed));
+        buffer_printf(target, "%llu",
+                      (unsigned long long)lesser(bulk->limit - bulk->processed, bulk->page_max));
     }
     bulk->request.target = target_text(target);
     bulk->request.body = buffer_slice(&bulk->body);
+}
+
+/* Returns false if no request follows. Without a cursor, `limit` is the size of one atomic request. */
+static bool prepare_next(struct bulk *bulk, const struct response *response)
+{
+    const char *cursor = response_string(response, "cursor");
+    if (!json_is_true(json_object_get(response->json, "more"))) return false;
+    if (bulk->limited && (!*cursor || bulk->processed >= bulk->limit)) {
+        cli_message(bulk->args, "stopped at the limit; to continue, repeat the command%s%s",
+                    *cursor ? " with cursor=" : "", cursor);
+        return false;
+    }
+    prepare(bulk, cursor);
     return true;
 }
 
@@ -159,6 +168,17 @@ static bool send_next(struct bulk *bulk, struct client *client, struct response 
     return sent;
 }
 
+bool bulk_report_kept(const struct cli_args *args, const struct operation *operation,
+                      const struct response *response)
+{
+    const struct field *field = record_field(operation->result, SLICE("kept"));
+    uint64_t kept = field ? response_number(response, field->name) : 0;
+    if (kept)
+        cli_message(args, "the operation is incomplete, because it had to keep %llu of the selected tasks",
+                    (unsigned long long)kept);
+    return kept;
+}
+
 bool bulk_send(const struct cli_args *args, struct client *client, const struct operation *operation,
                const struct request *first, struct response *response)
 {
@@ -167,8 +187,11 @@ bool bulk_send(const struct cli_args *args, struct client *client, const struct 
                         .request = *first,
                         .totals = json_object(),
                         .shows_progress = isatty(STDERR_FILENO)};
-    copy_request(&bulk);
-    bool sent = client_send(client, first, response);
+    if (operation->page) bulk.page_max = record_field(operation->args, SLICE("limit"))->max;
+    copy_request(&bulk, first, true);
+    if (bulk.page_max && bulk.limit > bulk.page_max) prepare(&bulk, "");
+    bool sent = client_send(client, &bulk.request, response);
+    copy_request(&bulk, first, false);
     while (sent) {
         add_response(&bulk, response);
         if (!prepare_next(&bulk, response)) break;

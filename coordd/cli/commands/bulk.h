@@ -11,5 +11,8 @@ bool bulk_is_operation(const struct operation *operation);
  * After a success, `response` is the last one, with the counts of all. */
 bool bulk_send(const struct cli_args *args, struct client *client, const struct operation *operation,
                const struct request *first, struct response *response);
+/* Returns true, after a message, if the totals in `response` include items that were selected but not processed. */
+bool bulk_report_kept(const struct cli_args *args, const struct operation *operation,
+                      const struct response *response);
 
 #endif

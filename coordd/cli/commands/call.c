@@ -363,6 +363,9 @@ static int send_call(struct client *client, struct call *call)
         cli_value(&response.body);
     else if (!streams)
         show(call, &response);
+    if (code == EXIT_DONE && bulk_is_operation(operation) &&
+        bulk_report_kept(call->args, operation, &response))
+        code = EXIT_REJECTED;
     response_free(&response);
     return code;
 }
@@ -401,7 +404,8 @@ static int call_operation(const struct operation *operation, int argc, char **ar
     buffer_printf(&operands, "%s[ARGUMENT=VALUE]...", operands.size ? " " : "");
     describe_operation(operation, &text);
     if (bulk_is_operation(operation))
-        buffer_add_text(&text, "\n\nThis command repeats the request by itself, and prints the totals.");
+        buffer_add_text(&text, "\n\nThis command repeats the request by itself, and prints the totals. It "
+                               "exits with 1 if it has to keep tasks.");
     usage.name = target_text(&name);
     usage.operands = target_text(&operands);
     usage.text = target_text(&text);
