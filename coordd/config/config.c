@@ -87,8 +87,8 @@ static bool put_number(struct reading *reading, const struct config_row *row, co
                       (unsigned long long)row->max, row->kind == CONFIG_DURATION ? " ms" : "", value,
                       advice ? "; " : "", advice ? advice : "");
     if (may_mean_seconds)
-        WARN(reading, "--%s %s has no unit, so it means %s milliseconds; for seconds, write %ss", row->name,
-             value, value, value);
+        return REFUSE(reading, "--%s needs a unit; write %ss for seconds, or %sms for milliseconds",
+                      row->name, value, value);
     return true;
 }
 

@@ -284,12 +284,10 @@ static void ports_are_in_range(void **state)
     }
 }
 
-static void a_duration_that_may_mean_seconds_gets_a_warning(void **state)
+static void a_duration_that_may_mean_seconds_is_rejected(void **state)
 {
     (void)state;
-    assert_true(takes("--idle-timeout", "3600"));
-    assert_int_equal(config.idle_timeout_ms, 3600);
-    assert_warned("write 3600s");
+    assert_refused("idle-timeout = 3600\n", "needs a unit; write 3600s");
     assert_true(takes("--idle-timeout", "3600s") && !config.warnings.first);
     assert_true(takes("--idle-timeout", "3600ms") && !config.warnings.first);
     assert_true(takes("--idle-timeout", "120000") && !config.warnings.first);
@@ -373,7 +371,7 @@ int main(void)
         cmocka_unit_test(a_hint_names_the_setting_with_the_same_purpose),
         cmocka_unit_test(hosts_are_taken_as_meant),
         cmocka_unit_test(ports_are_in_range),
-        cmocka_unit_test(a_duration_that_may_mean_seconds_gets_a_warning),
+        cmocka_unit_test(a_duration_that_may_mean_seconds_is_rejected),
         cmocka_unit_test(a_switch_needs_no_value),
         cmocka_unit_test(a_long_line_is_read_whole),
         cmocka_unit_test(what_differs_is_named),
