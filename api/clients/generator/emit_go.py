@@ -26,6 +26,8 @@ def go_type(type_: Type, argument: bool) -> str:
 
 
 def field_type(field: Field, argument: bool) -> str:
+    if field.selector:
+        return "Selector"
     if argument and field.type.kind == "bytes" and field.name == "value":
         return "[]byte"
     may_be_absent = field.type.nullable or not field.required

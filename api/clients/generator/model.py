@@ -26,6 +26,7 @@ class Field:
     name: str
     type: Type
     required: bool
+    selector: bool = False  # Omitting this string widens a write, so an empty one must reach the node, which rejects it.
 
 
 @dataclass(frozen=True)

@@ -30,7 +30,7 @@ class Reader:
         return node
 
     def record(self, name: str, properties: Json, required: list[str]) -> Type:
-        fields = tuple(Field(key, self.type(schema, name + pascal_case(key)), key in required)
+        fields = tuple(Field(key, self.type(schema, name + pascal_case(key)), key in required, "x-selector" in schema)
                        for key, schema in properties.items())
         if self.records.setdefault(name, fields) != fields:
             raise ValueError(f"two different records are named {name}")

@@ -71,6 +71,8 @@ func tagsOf(record reflect.Type) []argumentTag {
 	return tags
 }
 
+var selectorType = reflect.TypeOf((*api.Selector)(nil)).Elem()
+
 // argumentsOf returns the fields of a generated struct.
 func argumentsOf(record any) api.Args {
 	if arguments, untyped := record.(api.Args); untyped {
@@ -83,7 +85,7 @@ func argumentsOf(record any) api.Args {
 	for i, tag := range tagsOf(value.Type()) {
 		switch field := value.Field(i); {
 		case tag.name == "" || tag.optional && field.IsZero():
-		case field.Kind() == reflect.Interface:
+		case field.Kind() == reflect.Interface && field.Type() != selectorType:
 			arguments[tag.name] = document{field.Interface()}
 		default:
 			arguments[tag.name] = field.Interface()

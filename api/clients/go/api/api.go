@@ -30,6 +30,10 @@ func (a Args) OperationName() string {
 	return name
 }
 
+// A Selector is a string that restricts a write, such as the group of a purge. Leave it nil to select everything.
+// An empty string, as from an unset variable, makes the call fail.
+type Selector any
+
 // Bytes is a key or value in a result. It holds the exact bytes, which need not be UTF-8.
 type Bytes string
 

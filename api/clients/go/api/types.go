@@ -304,7 +304,7 @@ type ClusterRemoveArgs struct {
 }
 
 type ClusterTransferArgs struct {
-	To string `json:"to,omitempty"`
+	To Selector `json:"to,omitempty"`
 }
 
 type ClusterTransferred struct {
@@ -637,8 +637,8 @@ type GroupBroadcastArgs struct {
 	Group   string         `json:"group"`
 	Name    string         `json:"name"`
 	Payload any            `json:"payload,omitempty"`
-	Zone    string         `json:"zone,omitempty"`
-	Tag     string         `json:"tag,omitempty"`
+	Zone    Selector       `json:"zone,omitempty"`
+	Tag     Selector       `json:"tag,omitempty"`
 	Timeout *time.Duration `json:"timeout,omitempty"`
 	Percent *int64         `json:"percent,omitempty"`
 	Count   *int64         `json:"count,omitempty"`
@@ -1503,11 +1503,11 @@ type KvDeleteResult struct {
 }
 
 type KvDeletePrefixArgs struct {
-	Prefix string `json:"prefix,omitempty"`
-	From   string `json:"from,omitempty"`
-	To     string `json:"to,omitempty"`
-	Limit  *int64 `json:"limit,omitempty"`
-	Prev   *bool  `json:"prev,omitempty"`
+	Prefix Selector `json:"prefix,omitempty"`
+	From   Selector `json:"from,omitempty"`
+	To     Selector `json:"to,omitempty"`
+	Limit  *int64   `json:"limit,omitempty"`
+	Prev   *bool    `json:"prev,omitempty"`
 }
 
 type KvItem struct {
@@ -2802,13 +2802,13 @@ type QueueProgressArgs struct {
 }
 
 type QueuePurgeArgs struct {
-	Queue      string `json:"queue"`
-	State      string `json:"state,omitempty"`
-	Group      string `json:"group,omitempty"`
-	Limit      *int64 `json:"limit,omitempty"`
-	Cursor     string `json:"cursor,omitempty"`
-	DryRun     *bool  `json:"dry_run,omitempty"`
-	AssumeDead *bool  `json:"assume_dead,omitempty"`
+	Queue      string   `json:"queue"`
+	State      string   `json:"state,omitempty"`
+	Group      Selector `json:"group,omitempty"`
+	Limit      *int64   `json:"limit,omitempty"`
+	Cursor     string   `json:"cursor,omitempty"`
+	DryRun     *bool    `json:"dry_run,omitempty"`
+	AssumeDead *bool    `json:"assume_dead,omitempty"`
 }
 
 type QueuePurged struct {
@@ -2856,13 +2856,13 @@ type QueuePutArgs struct {
 }
 
 type QueueRedriveArgs struct {
-	Queue  string `json:"queue"`
-	ID     string `json:"id,omitempty"`
-	Group  string `json:"group,omitempty"`
-	Limit  *int64 `json:"limit,omitempty"`
-	Cursor string `json:"cursor,omitempty"`
-	State  string `json:"state,omitempty"`
-	Force  *bool  `json:"force,omitempty"`
+	Queue  string   `json:"queue"`
+	ID     Selector `json:"id,omitempty"`
+	Group  Selector `json:"group,omitempty"`
+	Limit  *int64   `json:"limit,omitempty"`
+	Cursor string   `json:"cursor,omitempty"`
+	State  string   `json:"state,omitempty"`
+	Force  *bool    `json:"force,omitempty"`
 }
 
 type QueueRedriven struct {
@@ -3381,9 +3381,9 @@ type ZnodeTotals struct {
 }
 
 type ZnodeImportBeginArgs struct {
-	Path   string `json:"path,omitempty"`
-	DryRun *bool  `json:"dry_run,omitempty"`
-	Bytes  *int64 `json:"bytes,omitempty"`
+	Path   Selector `json:"path,omitempty"`
+	DryRun *bool    `json:"dry_run,omitempty"`
+	Bytes  *int64   `json:"bytes,omitempty"`
 }
 
 type ZnodeImportFinishArgs struct {
