@@ -1,6 +1,7 @@
 #include "api/call/argument.h"
 
 #include "coord/calendar/cron.h"
+#include "coord/codec/needs.h"
 #include "coord/codec/number_text.h"
 #include "coord/codec/record_field.h"
 #include "coord/codec/time_text.h"
@@ -98,21 +99,27 @@ void argument_warn_of(struct argument *argument, const char *name, struct slice 
 static bool sets_stored_settings(const struct argument *argument)
 {
     for (const struct argument *each = argument; each->outer; each = each->outer)
-        if (strcmp(each->record->name, "on_expire") == 0) return false;
-    return argument->shown && !record_field(argument->shown, SLICE("lease"));
+        if (each->record->flags & FIELD_LATER) return false;
+    for (size_t i = 0; argument->shown && i < argument->shown->field_count; i++)
+        if (argument->shown->fields[i].type == FIELD_LEASE) return false;
+    return argument->shown;
 }
 
-void argument_doubt(struct argument *argument, const char *name, const struct field *field, struct slice what)
+void argument_doubt(struct argument *argument, enum doubt_kind kind, const char *name,
+                    const struct field *field, struct slice what)
 {
     struct arena *arena = argument->setting.arena;
+    if (!what.size && !sets_stored_settings(argument)) return;
     struct doubt *doubt = arena_alloc(arena, sizeof *doubt);
     struct slice path = argument_path(argument, slice_text(name));
-    *doubt = (struct doubt){.path = path,
-                            .detail = arena_printf(arena, "%.*s %.*s", SLICE_ARGS(path), SLICE_ARGS(what)),
-                            .shown = sets_stored_settings(argument) ? argument->shown : NULL,
-                            .record = argument->setting.record,
-                            .args = argument->setting.data,
-                            .field = field};
+    *doubt = (struct doubt){
+        .kind = kind,
+        .path = path,
+        .detail = what.size ? arena_printf(arena, "%.*s %.*s", SLICE_ARGS(path), SLICE_ARGS(what)) : what,
+        .shown = sets_stored_settings(argument) ? argument->shown : NULL,
+        .record = argument->setting.record,
+        .args = argument->setting.data,
+        .field = field};
     CHAIN_APPEND(&argument->problem->doubts, doubt, link);
 }
 
@@ -120,7 +127,7 @@ bool argument_settle(struct problem *problem)
 {
     CHAIN_EACH (doubt, &problem->doubts, link) {
         if (doubt->shown) continue;
-        problem->outcome = OUTCOME_BAD_FIELD;
+        problem->outcome = doubt_outcome(doubt);
         problem->field = doubt->path;
         problem->detail = doubt->detail;
         return false;
@@ -164,7 +171,7 @@ bool argument_text(struct argument *argument, const struct field *field, struct 
     bool is_valid = setting_text(&argument->setting, field, text);
     if (!doubt.size) return is_valid || argument_refuse_complaint(argument, field);
     if (!is_valid) return argument_refuse(argument, slice_text(field->name), (const char *)doubt.data);
-    argument_doubt(argument, field->name, field, doubt);
+    argument_doubt(argument, DOUBT_VALUE, field->name, field, doubt);
     return true;
 }
 
@@ -214,15 +221,53 @@ bool argument_named(struct argument *argument, struct slice name, struct slice t
     return field && argument_text(argument, field, text);
 }
 
-static void doubt_omissions(struct argument *argument)
+const struct field *argument_omission(const struct argument *argument)
+{
+    const struct setting *setting = &argument->setting;
+    const struct field *field = record_flagged(setting->record, FIELD_EXPECTED);
+    if (!field || setting->given >> (field - setting->record->fields) & 1) return NULL;
+    return needs_unmet(setting->record, field, setting->data, setting->arena).size ? NULL : field;
+}
+
+static void doubt_omission(struct argument *argument)
+{
+    const struct field *field = argument_omission(argument);
+    if (!field) return;
+    argument_doubt(argument, DOUBT_OMISSION, field->name, field,
+                   field->type == FIELD_LIST ? SLICE("is missing or null; for an empty list, send []")
+                                             : SLICE("is missing or null; for an empty value, send \"\""));
+}
+
+/* A program may compute a list, such as a task's dependencies, so its options stay valid if it is empty. */
+static bool has_list(const struct record *record, uint64_t positions)
+{
+    for (size_t i = 0; i < record->field_count; i++)
+        if ((positions >> i & 1) && record->fields[i].type == FIELD_TEXTS) return true;
+    return false;
+}
+
+static void doubt_needs(struct argument *argument, const struct field *field, bool is_given)
+{
+    const struct setting *setting = &argument->setting;
+    bool is_partial = record_changes(setting->record);
+    if (!is_given && !is_partial) return;
+    uint64_t companions = needs_companions(setting->record, field) & setting->given;
+    if (is_partial) {
+        if (is_given || companions) argument_doubt(argument, DOUBT_NEEDS, field->name, field, SLICE(""));
+    } else if (!has_list(setting->record, companions)) {
+        struct slice what = needs_complaint(setting->record, field, setting->data, setting->arena);
+        if (what.size) argument_doubt(argument, DOUBT_NEEDS, field->name, field, what);
+    }
+}
+
+static void doubt_effects(struct argument *argument)
 {
     const struct record *record = argument->setting.record;
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
-        if (!(field->flags & FIELD_EXPECTED) || argument->setting.given >> i & 1) continue;
-        if (!bool_at(record_field(record, SLICE("ignore_value")), argument->setting.data))
-            argument_doubt(argument, field->name, field,
-                           SLICE("is missing or null; for an empty value, send \"\""));
+        if (field->needs) doubt_needs(argument, field, argument->setting.given >> i & 1);
+        if (field->why_futile && !is_zero_at(field, argument->setting.data))
+            argument_doubt(argument, DOUBT_FUTILE, field->name, field, SLICE(""));
     }
 }
 
@@ -252,11 +297,14 @@ static void warn_of_lost_update(struct argument *argument)
 
 bool argument_done(struct argument *argument)
 {
-    doubt_omissions(argument);
+    doubt_omission(argument);
     warn_of_lost_update(argument);
     for (struct argument *nested = argument->nested; nested; nested = nested->next_nested)
         if (!argument_done(nested)) return false;
-    if (setting_done(&argument->setting)) return true;
+    if (setting_done(&argument->setting)) {
+        doubt_effects(argument);
+        return true;
+    }
     const struct field *field = setting_missing(&argument->setting);
     argument_refuse_complaint(argument, field);
     if (field) return false;

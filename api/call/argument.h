@@ -34,12 +34,14 @@ bool argument_refuse_complaint(struct argument *argument, const struct field *fi
 const struct field *argument_field(struct argument *argument, struct slice name);
 bool argument_text(struct argument *argument, const struct field *field, struct slice text);
 /* Adds a doubt about the named field, or about the settings as a whole if `field` is NULL. `what` completes a sentence
- * that begins with the name. */
-void argument_doubt(struct argument *argument, const char *name, const struct field *field,
-                    struct slice what);
+ * that begins with the name, and is empty if only the stored settings can give a reason. */
+void argument_doubt(struct argument *argument, enum doubt_kind kind, const char *name,
+                    const struct field *field, struct slice what);
 /* Returns the doubt about a duration whose number the client probably meant as seconds, or an empty string. `max_ms`
  * is the maximum of the field, or 0 if it has none. */
 struct slice argument_missing_unit(struct arena *arena, struct slice text, uint64_t max_ms);
+/* Returns the FIELD_EXPECTED that the request should have, but lacks so far, or NULL. */
+const struct field *argument_omission(const struct argument *argument);
 /* Like argument_text, but finds the field by its name, which may be dotted, as in "claim.max". */
 bool argument_named(struct argument *argument, struct slice name, struct slice text);
 /* Adds a warning about the named field to the response. */

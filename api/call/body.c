@@ -149,7 +149,7 @@ static bool set_operation(struct argument *argument, const struct field *field, 
         .problem = argument->problem,
     };
     if (!body_parse_fields(&nested, value) || !argument_done(&nested)) return false;
-    empty_put_check(operation, &nested, value);
+    empty_body_check(operation, &nested, value);
     return true;
 }
 
@@ -329,7 +329,7 @@ static bool only_tells(const struct argument *argument, struct slice object, str
     /* In a transaction, no path has named the object. */
     if ((field->flags & FIELD_REQUIRED) && !(argument->setting.given >> (field - record->fields) & 1))
         return false;
-    bool apart = record_field(argument->shown, SLICE("config"));
+    bool apart = record_flagged(argument->shown, FIELD_SETTINGS);
     return apart && shown_as(record, name) != field && can_show(shown, value);
 }
 
@@ -352,7 +352,8 @@ static enum taken take_shown(struct argument *argument, struct slice object, str
     const struct record *record = argument->setting.record;
     const struct field *field = record_field(record, name), *setting = shown_as(record, name);
     if (!field && setting) return set_shown(argument, setting, value) ? TAKEN : TAKEN_REFUSED;
-    if (!field && slice_is(name, "config") && record_field(argument->shown, name) && value.data[0] == OBJECT)
+    const struct field *apart = record_flagged(argument->shown, FIELD_SETTINGS);
+    if (!field && apart && slice_is(name, apart->name) && value.data[0] == OBJECT)
         return body_parse_fields(argument, value) ? TAKEN : TAKEN_REFUSED;
     if (repeats(argument, field, value)) return TAKEN;
     if (!only_tells(argument, object, name, value)) return TAKEN_NOT;

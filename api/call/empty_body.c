@@ -2,89 +2,78 @@
 
 #include "base/check.h"
 #include "base/json_read.h"
+#include "coord/codec/record_field.h"
 
 #define JOIN_WARNING "the request had no settings, so the member has lost its address and other details"
 
-#define STATE_CHANGES "paused draining turn"
-#define NO_SETTINGS STATE_CHANGES " if_match"
-/* A member's details are reset even if the request sets how its membership starts. */
-#define NO_DETAILS "token on_conflict resume ttl initial_health"
-
-static bool is_listed(struct slice name, const char *names)
+static bool is_join(const struct operation *operation)
 {
-    for (struct slice rest = slice_text(names); rest.size;)
-        if (slice_equal(slice_take_until(&rest, ' '), name)) return true;
+    return operation->shown && operation->grant;
+}
+
+static bool gives_content(const struct argument *argument)
+{
+    const struct record *record = argument->setting.record;
+    for (size_t i = 0; i < record->field_count; i++)
+        if ((argument->setting.given >> i & 1) && (record->fields[i].flags & FIELD_CONTENT)) return true;
     return false;
 }
 
-/* The required fields of these operations name the object. */
-static bool gives_only(const struct argument *argument, const char *names)
+/* The required names of these operations identify the object. */
+static bool gives_settings(const struct argument *argument)
 {
     const struct record *record = argument->setting.record;
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
         bool is_name = field->flags & FIELD_REQUIRED && field->type == FIELD_NAME;
-        if (argument->setting.given >> i & 1 && !is_name && !is_listed(slice_text(field->name), names))
+        bool is_setting = !is_name && !(field->flags & FIELD_STATE) && strcmp(field->name, "if_match") != 0;
+        if ((argument->setting.given >> i & 1) && is_setting) return true;
+    }
+    return false;
+}
+
+/* A null is what jq makes of a missing value. A change of state belongs in a PATCH, except that `coordd apply` declares
+ * it in a transaction. */
+static bool asks_for_defaults(const struct argument *argument, struct slice object)
+{
+    struct slice name, value;
+    if (!slice_starts_with(object, SLICE("{"))) return false;
+    for (struct slice inside = json_inside(object); json_next(&inside, &name, &value);) {
+        const struct field *field =
+            record_field(argument->setting.record, json_unquote(name, argument->setting.arena));
+        if (slice_is(value, "null") || (field && (field->flags & FIELD_STATE) && !argument->outer))
             return false;
     }
     return true;
 }
 
-static bool is_join(const struct operation *operation)
+void empty_body_check(const struct operation *operation, struct argument *argument, struct slice body)
 {
-    return operation->shown && strcmp(operation->name, "group.join") == 0;
-}
-
-/* A null is what jq makes of a missing value. A change of state belongs in a PATCH, except that `coordd apply` declares
- * it in a transaction. */
-static bool asks_for_defaults(const struct argument *argument, struct slice body)
-{
-    const char *changes = argument->outer ? "" : STATE_CHANGES;
-    struct slice object = json_trim(utf8_skip_bom(body)), name, value;
-    if (!slice_starts_with(object, SLICE("{"))) return false;
-    for (struct slice inside = json_inside(object); json_next(&inside, &name, &value);)
-        if (slice_is(value, "null") || is_listed(json_unquote(name, argument->setting.arena), changes))
-            return false;
-    return true;
-}
-
-void empty_put_check(const struct operation *operation, struct argument *argument, struct slice body)
-{
-    if (!operation->shown || strcmp(operation->method, "PUT") != 0 || is_join(operation)) return;
-    if (!gives_only(argument, NO_SETTINGS) || asks_for_defaults(argument, body)) return;
+    if (is_join(operation)) return;
+    body = json_trim(utf8_skip_bom(body));
+    if (!body.size && record_flagged(operation->args, FIELD_CONTENT) && !gives_content(argument))
+        argument_doubt(argument, DOUBT_OMISSION, "body", NULL,
+                       SLICE("is empty; for a task without a payload, send {}"));
+    if (!operation->shown || strcmp(operation->method, "PUT") != 0) return;
+    if (gives_settings(argument) || asks_for_defaults(argument, body)) return;
     argument_doubt(
-        argument, argument->skipped ? "op" : "body", NULL,
+        argument, DOUBT_OMISSION, argument->skipped ? "op" : "body", NULL,
         SLICE("has no settings or rules, so it would reset the stored ones; if you mean that, send {} "
               "without other fields, and otherwise check the file or use PATCH"));
 }
 
-static bool is_given(const struct argument *argument, struct slice name)
-{
-    const struct record *record = argument->setting.record;
-    return argument->setting.given >> (record_field(record, name) - record->fields) & 1;
-}
-
-void empty_task_check(const struct operation *operation, struct argument *argument, struct slice body)
-{
-    if (strcmp(operation->name, "queue.enqueue") != 0 || json_trim(utf8_skip_bom(body)).size ||
-        is_given(argument, SLICE("payload")) || is_given(argument, SLICE("key")))
-        return;
-    argument_doubt(argument, "body", NULL, SLICE("is empty; for a task without a payload, send {}"));
-}
-
 void empty_value_accept(const struct operation *operation, struct argument *argument, struct slice item)
 {
-    if (!(operation->flags & OPERATION_RAW) || operation->kind != OPERATION_COMMAND ||
-        is_given(argument, SLICE("value")) || json_member(item, "value", argument->setting.arena).size)
-        return;
-    CHECK(argument_named(argument, SLICE("value"), SLICE("")));
-    argument_warn_of(argument, "value",
+    const struct field *value = operation->flags & OPERATION_RAW ? argument_omission(argument) : NULL;
+    if (!value || json_member(item, value->name, argument->setting.arena).size) return;
+    CHECK(argument_text(argument, value, SLICE("")));
+    argument_warn_of(argument, value->name,
                      SLICE("missing, so it was read as empty; send an empty string if you mean that"));
 }
 
 void empty_join_warn(struct call *call, const struct argument *argument)
 {
-    if (is_join(call->request.operation) && gives_only(argument, NO_DETAILS))
+    if (is_join(call->request.operation) && !gives_content(argument))
         call->response.warning = warning_join(&call->arena, SLICE(JOIN_WARNING), call->response.warning);
 }
 

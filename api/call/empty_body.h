@@ -5,14 +5,12 @@
 #include "api/call/argument.h"
 #include "api/call/mailbox.h"
 
-/* Adds a doubt if the request is a PUT without settings, unless `body` is an object such as {} that asks for the
- * defaults. `body` is the operation's object if it is part of a transaction or a batch. */
-void empty_put_check(const struct operation *operation, struct argument *argument, struct slice body);
+/* Adds a doubt if an enqueue has an empty body and no FIELD_CONTENT. It also does for a PUT without settings, unless
+ * `body` is an object such as {} that asks for the defaults. In a transaction or a batch, `body` is the operation's object. */
+void empty_body_check(const struct operation *operation, struct argument *argument, struct slice body);
 
-/* Adds a doubt if an enqueue has an empty body and neither a payload nor a key. */
-void empty_task_check(const struct operation *operation, struct argument *argument, struct slice body);
-
-/* A library may batch a PUT with an empty body as an item without `value`, so that only gets a warning. */
+/* For an item of a batch that has its own idempotency key. The libraries batch a PUT with an empty body as such an item
+ * without `value`, so that only gets a warning. */
 void empty_value_accept(const struct operation *operation, struct argument *argument, struct slice item);
 
 /* A process that has crashed may join without details, so that only gets a warning. */

@@ -139,6 +139,13 @@ static bool read_body(const struct route *route, struct argument *argument, stru
     return !body.size || body_parse(body, argument);
 }
 
+/* The libraries of 0.10.0 send no body if a call has no arguments. Programs that upload files send a User-Agent. */
+static bool is_bare_library_call(const h2o_req_t *req, const struct request_head *head)
+{
+    return !req->entity.len && head->conditions.retry_key.size &&
+           h2o_find_header(&req->headers, H2O_TOKEN_USER_AGENT, -1) < 0;
+}
+
 static bool read_arguments(h2o_req_t *req, const struct request_head *head, const struct route_match *match,
                            struct slice query, struct call *call, struct problem *problem)
 {
@@ -163,8 +170,7 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
     call->request.since_time_ms = options.since_time_ms;
     call->request.wait_ms = options.wait_ms;
     if (!argument_done(&argument)) return false;
-    empty_put_check(operation, &argument, slice_of_iovec(req->entity));
-    empty_task_check(operation, &argument, slice_of_iovec(req->entity));
+    if (!is_bare_library_call(req, head)) empty_body_check(operation, &argument, slice_of_iovec(req->entity));
     call->request.doubts = problem->doubts;
     call->response.warning = problem->warning;
     empty_join_warn(call, &argument);

@@ -32,7 +32,7 @@ static bool set_wait(struct argument *argument, struct slice value, struct query
         return argument_refuse(argument, SLICE("wait"),
                                "must be a duration from 0 ms to 600000 ms, such as 30s");
     struct slice doubt = argument_missing_unit(argument->setting.arena, value, QUERY_WAIT_MAX_MS);
-    if (doubt.size) argument_doubt(argument, "wait", NULL, doubt);
+    if (doubt.size) argument_doubt(argument, DOUBT_VALUE, "wait", NULL, doubt);
     return true;
 }
 

@@ -259,6 +259,8 @@ def test_every_operation_of_transactions(client, api, document, name):
             if operation == "guard.put" and "election" not in item:
                 item["lock"] = name  # one of them
             without_waiting(item, 0)
+            if operation in ("group.put", "group.patch"):
+                item |= {"detector": "phi", "guard": 30, "eject": 50, "shards": 2}  # Most of the other settings need one of these.
             client.send("POST", "/v1/txn", {"then": [item]})
             status, answer = api.reply(client, "txn")
             if status == 200:

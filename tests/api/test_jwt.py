@@ -92,7 +92,9 @@ def test_a_key_rotation_restores_nothing_that_was_removed(guarded, issuer):
     path = "/v1/auth/issuers/ci"
     outdated = ask(guarded, ADMIN, "GET", path)[1]
     without_bindings = {name: outdated[name] for name in ("issuer", "audience", "keys")}
-    assert "removes any earlier bindings" in trust(guarded, without_bindings)["warning"]
+    assert ask(guarded, ADMIN, "PUT", path, without_bindings)[1]["field"] == "bindings"
+    for settings in without_bindings | {"bindings": []}, without_bindings:
+        assert "warning" not in trust(guarded, settings)
     if_match = bearer(ADMIN) | {"If-Match": f'"{outdated["revision"]}"'}
     assert guarded.request("PUT", path, issuer.settings("builds"), if_match)[0] == 412
     assert ask(guarded, ADMIN, "PUT", path, outdated)[1]["code"] == "precondition_failed"

@@ -37,6 +37,7 @@ def test_an_empty_selector_is_rejected(client, writes, operation, field):
     path = path.format(queue="q", group="g")
     for status, _, error in client.request(method, f"{path}?{field}="), client.request(method, path, {field: ""}):
         assert (status, error["field"]) == (400, field) and "is empty" in error["detail"]
+    assert f"{field} is null" in client.request(method, path, {field: None})[2]["detail"]
 
 
 def test_an_empty_selector_in_a_transaction_deletes_nothing(client, name):

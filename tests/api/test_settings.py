@@ -4,8 +4,8 @@ import pytest
 
 KINDS = {
     "queues": ("max_attempts=3&rate=5&dead_letter=graveyard", {"retain_max": 7}, {"retain_max": 10000}),
-    "groups": ("ttl=20s&leader=true&suspect=11s&eject_max=40&guard_max=3m", {"rise": 3}, {"rise": 2}),
-    "schedules": ("queue=q&cron=0+9+*+*+*&time_zone=Europe/Berlin&ttl=1h&overlap=allow&payload=x&jitter=0",
+    "groups": ("ttl=20s&leader=true&suspect=11s&eject=50&eject_max=40&guard_max=3m", {"rise": 3}, {"rise": 2}),
+    "schedules": ("queue=q&cron=0+9+*+*+*&time_zone=Europe/Berlin&ttl=1h&overlap=allow&misfire=all&payload=x&jitter=0",
                   {"misfire_max": 7}, {"misfire_max": 100}),
 }
 
@@ -129,7 +129,7 @@ def another(schema, now):
     choices = [each for each in schema.get("oneOf", [schema]) if each.get("type") != "null"]
     schema = choices[0]
     if schema.get("format") == "date-time":
-        return 1_000_000_000
+        return 4_000_000_000
     number = next((one for one in choices if one.get("type") in ("integer", "number")), None)
     if number:
         return next(n for n in (number["minimum"] + 20000, number["maximum"]) if n != now and n <= number["maximum"])
@@ -141,7 +141,9 @@ def another(schema, now):
         not now if schema.get("type") == "boolean" else "other")
 
 
-@pytest.mark.parametrize("kind, query", [("queue", "backoff_max=20d"), ("group", ""), ("schedule", "queue=q&every=7h")])
+@pytest.mark.parametrize("kind, query", [("queue", "backoff_max=20d&rate=1&group_concurrency=0"),
+                                         ("group", "detector=phi&eject=1&shards=1"),
+                                         ("schedule", "queue=q&every=7h&misfire=all")])
 def test_each_setting_changes_alone_and_goes_back(client, name, kind, query):
     document = client.request("GET", "/v1/openapi.json")[2]
     body = document["components"]["requestBodies"][f"{kind}_patch_request"]
@@ -155,12 +157,15 @@ def test_each_setting_changes_alone_and_goes_back(client, name, kind, query):
             continue
         assert "x-default" not in schema and "x-default" not in schema.get("oneOf", [{}])[0], field
         old = next((before[shown] for shown in (field, field + "_ms", field + "_percent") if shown in before), None)
+        if field == "time_zone":  # It needs `cron`.
+            assert ask(client, "PATCH", path, {field: another(schema, old)}, status=422)["field"] == field
+            continue
         after = settings(ask(client, "PATCH", path, {field: another(schema, old)}))
         changed = {key for key in after if after[key] != before.get(key)} - follows
         assert len(changed) == 1 or (field, changed) == ("cron", {"cron", "every_ms"}), (field, changed)
         if field in ("queue", "cron", "every"):
             ask(client, "PUT", f"{path}?{query}")
-        elif query.startswith(field + "="):
+        elif f"&{field}=" in f"&{query}":
             ask(client, "PATCH", f"{path}?{query}")
         else:
             ask(client, "PATCH", path, {field: None})

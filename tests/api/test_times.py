@@ -43,7 +43,8 @@ def give(client, method, path, where, name, value, others=None):
 
 
 def is_refused(answer, name):
-    return isinstance(answer, dict) and answer.get("field") == name and "must be from" not in answer["detail"]
+    return (isinstance(answer, dict) and answer.get("field") == name and "must be from" not in answer["detail"]
+            and answer["code"] != "senseless")
 
 
 def test_every_duration_takes_all_forms(own_node, document):
@@ -120,7 +121,8 @@ def test_times_come_back(client, name):
         forms = [local.isoformat(), str(local), instant.strftime("%Y%m%dT%H%M%S.%fZ"), round(instant.timestamp(), 3),
                  round(instant.timestamp() * 1000)]
         for form in forms:
-            status, _, view = client.request("PUT", f"/v1/schedules/{name}", {"queue": "q", "every": "1h", "end": form})
+            settings = {"queue": "q", "every": "1h", "start": form, "end": form}
+            status, _, view = client.request("PUT", f"/v1/schedules/{name}", settings)
             assert status in (200, 201) and datetime.fromisoformat(view["end"].replace("Z", "+00:00")) == instant, (form, view)
 
 

@@ -194,7 +194,7 @@ def test_a_put_without_a_value_is_rejected(client, key):
     for given, status in (({}, 400), ({"value": None}, 400), ({"value": ""}, 200), ({"ignore_value": True}, 200)):
         answer = client.request("POST", "/v1/txn", {"then": [{"op": "kv.put", "key": key} | given]})
         assert (answer[0], answer[2].get("field")) == (status, "then[0].value" if status == 400 else None)
-    items = [{"op": "kv.put", "key": key} | given for given in ({}, {"value": None})]
+    items = [{"op": "kv.put", "key": key, "idempotency_key": key} | given for given in ({}, {"value": None})]
     assert [each["status"] for each in client.request("POST", "/v1/batch", {"requests": items})[2]["responses"]] == [200, 400]
     assert "warning" not in client.request("PUT", f"/v1/kv/{key}", b"")[2]
 

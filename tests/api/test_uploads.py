@@ -214,3 +214,17 @@ def test_an_empty_task_file_is_rejected(client, name):
     for query, body, status in (("", b"", 400), ("?priority=1", b"\n", 400), ("", b"{}", 201), ("?payload=1", b"", 201)):
         assert client.request("POST", f"/v1/queues/{name}/tasks{query}", body)[0] == status
     assert client.request("GET", f"/v1/queues/{name}")[2]["ready"] == 2
+
+
+@pytest.mark.parametrize("agent, statuses", [({}, [200, 201]), ({"User-Agent": "curl/8"}, [400, 400])])
+def test_a_library_may_send_no_body_for_a_call_without_arguments(client, name, agent, statuses):
+    client.request("PUT", f"/v1/queues/{name}", {"rate": 5})
+    assert statuses == [client.request(method, f"/v1/queues/{name}{rest}", b"", agent | {"Idempotency-Key": name + method})[0]
+                        for method, rest in (("PUT", ""), ("POST", "/tasks"))]
+
+
+def test_only_a_library_may_batch_a_put_without_a_value(client, name):
+    put = {"op": "kv.put", "key": name}
+    requests = [put, put | {"idempotency_key": name}, put | {"ignore_value": True}]
+    responses = client.request("POST", "/v1/batch", {"requests": requests})[2]["responses"]
+    assert [(each["status"], "warning" in each["body"]) for each in responses] == [(400, False), (201, True), (200, False)]

@@ -169,7 +169,7 @@ export async function campaignOtherActionsOnTasksSchedulesAndGroups(t) {
   await act(page, "Resume");
   await see(page, ".facts", "active");
   await t.visit(page, "groups/pool");
-  await act(page, "Edit settings", { eject_for: "45s", guard: "60" });
+  await act(page, "Edit settings", { eject: "50", eject_for: "45s", guard: "60" });
   const { config } = await t.api("GET", "groups/pool");
   assert.deepEqual([config.eject_ms, config.guard_percent], [45_000, 60]);
   for (const label of ["Drain", "End drain"]) await act(page, label);

@@ -172,7 +172,7 @@ const SCENARIOS = {
   drainMember: after(join, (n) =>
     ({ route: `groups/${n}`, label: "Drain", call: ["POST", `groups/${n}/members/m/drain`], unknown: "only if the member joined with your identity" })),
   failMember: after(join, (n) => ({ route: `groups/${n}`, label: "Fail", call: ["POST", `groups/${n}/members/m/fail`], fields: { Reason } })),
-  editGroup: after(join, (n) => edit(`groups/${n}`, `groups/${n}`, "eject_for", "45s")),
+  editGroup: after(join, (n) => edit(`groups/${n}`, `groups/${n}`, "probation", "45s")),
   async forceFailures(t, n) {
     await t.api("PUT", `groups/${n}?guard_min=1&guard_max=1h`);
     await t.api("POST", "txn", { then: [..."abcdef"].map((id) => ({ op: "group.join", group: n, id, ttl: "1s" })) });

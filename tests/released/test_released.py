@@ -76,6 +76,22 @@ def join_durations(schema):
             first["maximum"] = choices.pop()["maximum"]
 
 
+def exclude_zero(schema):
+    for choice in schema.get("oneOf", [schema]):
+        if choice.get("minimum") == 0:
+            choice["minimum"] = 1
+
+
+def follow_rejected_zeros(document):
+    """Applies the lines `zero OPERATION ARGUMENT` of removed.txt."""
+    operations = {each["operationId"]: each for methods in document["paths"].values() for each in methods.values()}
+    for _, name, argument in (line.split() for line in removed() if line.startswith("zero ")):
+        body = document["components"]["requestBodies"][name.replace(".", "_") + "_request"]
+        for schema in body["content"]["application/json"]["schema"], document["components"]["schemas"][f"op.{name}"]:
+            exclude_zero(schema["properties"][argument])
+        exclude_zero(next(each for each in operations[name]["parameters"] if each.get("name") == argument)["schema"])
+
+
 def comparable(document):
     """Removes the examples of responses, and replaces each reference to a shared response with that response."""
     document = declare_defaults(document)
@@ -95,6 +111,7 @@ def old():
     document = comparable(json.loads(lzma.decompress((LAST / "openapi.json.xz").read_bytes())))
     del document["info"]["version"]
     join_durations(document)
+    follow_rejected_zeros(document)
     return document
 
 

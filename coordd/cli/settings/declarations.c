@@ -70,8 +70,10 @@ bool declaration_parse(enum section section, struct declaration *declaration, bo
         document_report(document, source->line, "warning: %.*s: %.*s", SLICE_ARGS(label),
                         SLICE_ARGS(problem.warning));
     for (const struct doubt *doubt = problem.doubts.first; doubt && prints_warning; doubt = doubt->link.next)
-        document_report(document, line_of(source, doubt->path), "warning: %.*s: %.*s", SLICE_ARGS(label),
-                        SLICE_ARGS(doubt->detail)); /* The node rejects it unless the setting is unchanged. */
+        if (doubt->detail.size)
+            document_report(
+                document, line_of(source, doubt->path), "warning: %.*s: %.*s", SLICE_ARGS(label),
+                SLICE_ARGS(doubt->detail)); /* The node rejects it unless the setting is unchanged. */
     declaration->put = argument.setting;
     return true;
 }

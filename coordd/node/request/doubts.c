@@ -14,8 +14,8 @@ bool doubts_reject(struct node *node, struct call *call)
         arena_reset(&node->arena);
         if (!detail.size) continue;
         call->response.field = doubt->path;
-        pending_reply(node->pending, call, &(struct answer){.outcome = OUTCOME_BAD_FIELD, .detail = detail},
-                      node->apply.index);
+        pending_reply(node->pending, call,
+                      &(struct answer){.outcome = doubt_outcome(doubt), .detail = detail}, node->apply.index);
         return true;
     }
     return false;

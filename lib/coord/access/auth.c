@@ -80,7 +80,7 @@ static const struct field policy_args_fields[] = {
           .about = "The name of the policy."),
     FIELD(2, LIST, policy, rules, "rules", .record = &access_rule_record, .max = ACCESS_RULES_MAX,
           .about = "The rules that grant permissions. A request that no rule allows is denied."),
-    FIELD(3, UINT, policy, revision, "if_match", .level = 6,
+    FIELD(3, UINT, policy, revision, "if_match", .min = 1, .level = 6,
           .about = "The `revision` that you read earlier. The request succeeds only if the policy has not "
                    "changed since then."),
 };
@@ -193,7 +193,7 @@ static const struct field token_args_fields[] = {
           .about = "The name of the token. It is the identity that appears in logs and in the audit trail."),
     FIELD(2, TEXTS, token, policies, "policies", .max = ACCESS_POLICIES_MAX,
           .about = "The names of existing policies that determine what the token may do."),
-    FIELD(3, DURATION, token, ttl_ms, "ttl", .max = TTL_MAX_MS,
+    FIELD(3, DURATION, token, ttl_ms, "ttl", .min = 1, .max = TTL_MAX_MS,
           .about = "The lifetime of the token (default: as long as the caller's own token, or unlimited)."),
     FIELD(4, BYTES, token, token, "token", .flags = FIELD_HIDDEN | FIELD_SECRET),
 };
@@ -204,7 +204,7 @@ static const struct field rotate_fields[] = {
           .about = "The name of the token."),
     FIELD(2, DURATION, token, grace_ms, "grace", .max = TTL_MAX_MS, .initial = GRACE_DEFAULT_MS,
           .about = "How long the old secret stays valid; 0 rejects it immediately."),
-    FIELD(3, DURATION, token, ttl_ms, "ttl", .max = TTL_MAX_MS,
+    FIELD(3, DURATION, token, ttl_ms, "ttl", .min = 1, .max = TTL_MAX_MS,
           .about = "The lifetime of the token from now on (default: its previous lifetime starts again)."),
     FIELD(4, BYTES, token, token, "token", .flags = FIELD_HIDDEN | FIELD_SECRET),
 };

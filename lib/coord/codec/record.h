@@ -92,7 +92,8 @@ enum field_flag {
      * nonzero. The check is skipped if the request has a CHOICE with this flag, which then selects the
      * field that applies. */
     FIELD_AGREES = 256,
-    /* A client must send the field, even if it is empty, unless it sets `ignore_value`. */
+    /* A client must send the field, even if it is empty, unless its `needs` are not met. A setting may be omitted
+     * while it is empty anyway. */
     FIELD_EXPECTED = 16384,
     /* BYTES in a result, with FIELD_NULL: the output is null exactly if the record's last field, a hidden
      * BOOL, is true. An empty value is output as "". */
@@ -109,8 +110,16 @@ enum field_flag {
     FIELD_DEFAULTED = 262144,
     /* A token or a lease that is null in an error, because a careless client would use it as its own. */
     FIELD_OF_HOLDER = 1048576,
-    /* TEXT, BYTES: omitting this argument widens a write, so an empty one, as from an unset variable, is rejected. */
+    /* TEXT, BYTES: omitting this argument widens a write, so an empty or null one, as from an unset variable, is rejected. */
     FIELD_SELECTOR = 2097152,
+    /* A request without a body and without any field with this flag is probably the upload of an empty file. */
+    FIELD_CONTENT = 1 << 25,
+    FIELD_STATE = 1 << 26,       /* Among an object's settings: it changes the object's state instead. */
+    FIELD_ALTERNATIVE = 1 << 27, /* A partial update that sets one field with this flag clears the others. */
+    FIELD_LATER = 1 << 28,       /* OPERATIONS: they run in a later entry. */
+    FIELD_SETTINGS = 1 << 29,    /* RECORD in a result: it holds the object's settings. */
+    /* TEXTS in a result: the explicit settings that differ from omitted ones with the same value. BOOL: requests that list. */
+    FIELD_OVERRIDES = 1 << 30,
     FIELD_ON_REQUEST = 8192, /* LIST in a result: it is omitted from JSON if it is empty */
     FIELD_EITHER = 1024,     /* NAME: exactly one of the fields with this flag must be set */
     FIELD_SIGNED = 512       /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
@@ -123,6 +132,7 @@ struct list {
     size_t count;
 };
 
+struct apply;
 struct record;
 struct primitive;
 struct operation;
@@ -146,6 +156,10 @@ struct field { // NOLINT(clang-analyzer-optin.performance.Padding): ordered for 
     const char *shown; /* for a setting: its name in GET responses; NULL if that is `name` */
     const char *alias; /* a second name that requests may use, or NULL */
     const char *about; /* description for the OpenAPI specification */
+    const char *needs; /* what the other arguments must be for this one to take effect (needs.h), or NULL */
+    /* For a setting whose effect depends on the state or the time: completes a sentence that begins with its name and
+     * explains why it would have none, or returns NULL. A node asks before it proposes the request. It must not write. */
+    const char *(*why_futile)(struct apply *apply, const void *args);
 };
 
 /* Declares a field, as in FIELD(7, UINT, row, total_ms, "total", .max = 9). The variable arguments are the

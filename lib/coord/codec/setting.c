@@ -6,6 +6,7 @@
 #include "coord/calendar/cron.h"
 #include "coord/codec/fraction.h"
 #include "coord/codec/number_text.h"
+#include "coord/codec/record_field.h"
 #include "coord/codec/string_map.h"
 #include "coord/operation.h"
 #include "coord/codec/time_text.h"
@@ -114,11 +115,12 @@ static bool plain_text(struct slice text, bool lines)
     return utf8_valid(text);
 }
 
+#define SELECTOR_ADVICE "give it a value, or omit it if it should not restrict the request"
+
 static bool selects(struct setting *setting, const struct field *field, struct slice text)
 {
     return text.size || !(field->flags & FIELD_SELECTOR) ||
-           complain(setting, field,
-                    "is empty; give it a value, or omit it if it should not restrict the request");
+           complain(setting, field, "is empty; " SELECTOR_ADVICE);
 }
 
 static bool check_text(struct setting *setting, const struct field *field, struct slice text)
@@ -433,6 +435,7 @@ static void put_default(struct setting *setting, const struct field *field)
 
 bool setting_null(struct setting *setting, const struct field *field)
 {
+    if (field->flags & FIELD_SELECTOR) return complain(setting, field, "is null; " SELECTOR_ADVICE);
     if (!record_changes(setting->record)) return true;
     if (field->flags & FIELD_REQUIRED)
         return complain(setting, field, "cannot be null, because it has no default");
@@ -446,12 +449,6 @@ static void note_given(struct setting *setting, const struct field *place)
     for (size_t i = 0; i < setting->record->field_count; i++)
         numbers |= (setting->given >> i & 1) << setting->record->fields[i].number;
     memcpy(place_of(setting, place), &numbers, sizeof numbers);
-}
-
-static bool is_zero(const char *place, size_t size)
-{
-    while (size && !place[size - 1]) size--;
-    return !size;
 }
 
 static bool contradict(struct setting *setting, const struct field *one, const struct field *other)
@@ -469,8 +466,7 @@ static bool agrees(struct setting *setting)
         const struct field *field = &setting->record->fields[i];
         if (!(field->flags & FIELD_AGREES) || !(setting->given >> i & 1)) continue;
         if (field->type == FIELD_CHOICE) return true;
-        size_t size = field->type == FIELD_BOOL ? sizeof(bool) : sizeof(uint64_t);
-        if (is_zero(place_of(setting, field), size))
+        if (is_zero_at(field, setting->data))
             zero = field;
         else
             other = field;
@@ -528,14 +524,6 @@ bool setting_done(struct setting *setting)
 }
 
 /* --- changes --- */
-
-static size_t field_size(const struct field *field)
-{
-    if (field->type == FIELD_BOOL) return sizeof(bool);
-    if (field->type == FIELD_RECORD) return sizeof(const void *);
-    if (field->type >= FIELD_TEXTS) return sizeof(struct list);
-    return field->type <= FIELD_CHOICE ? sizeof(uint64_t) : sizeof(struct slice);
-}
 
 void record_complete(const struct record *changes, void *data, const void *from)
 {

@@ -28,8 +28,10 @@ enum { FORMER_CODE = 254 };
 /* The values of the argument `assume_dead`, which is 0 if the request omits it. */
 enum assume_dead { ASSUME_ALIVE = 1, ASSUME_DEAD };
 #define ASSUME_DEAD_FIELD(number, structure, description)                                                    \
+    ASSUME_DEAD_FIELD_IF(NULL, number, structure, description)
+#define ASSUME_DEAD_FIELD_IF(companions, number, structure, description)                                     \
     FIELD(number, CHOICE, structure, assume_dead, "assume_dead", .choices = false_or_true,                   \
-          .level = FORMER_LEVEL,                                                                             \
+          .level = FORMER_LEVEL, .needs = (companions),                                                      \
           .about = description                                                                               \
           " Set it only if you know that, because two programs can otherwise work concurrently.")
 /* The field of a response whose `member` is the `wait` of a former holder, or 0. */

@@ -43,7 +43,7 @@ uint64_t object_lease_for(struct apply *apply, uint64_t lease, uint64_t ttl_ms, 
  * false. */
 bool object_settings_match(struct apply *apply, uint64_t if_match, uint64_t set_revision, uint64_t revision);
 #define IF_MATCH_FIELD(place, structure)                                                                     \
-    FIELD(place, UINT, structure, if_match, "if_match", .level = 3,                                          \
+    FIELD(place, UINT, structure, if_match, "if_match", .min = 1, .level = 3,                                \
           .about = "A revision that you read earlier. The request succeeds only if the settings have not "   \
                    "changed since that revision.")
 

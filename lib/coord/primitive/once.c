@@ -151,7 +151,7 @@ struct begin_args {
 };
 static const struct field begin_fields[] = {
     SIMPLE_NAME_ARG(1, begin_args),
-    FIELD(2, DURATION, begin_args, window_ms, "window", .max = SIMPLE_DURATION_MAX_MS,
+    FIELD(2, DURATION, begin_args, window_ms, "window", .min = 1, .max = SIMPLE_DURATION_MAX_MS,
           .about = "Allows the work to run again this long after it has finished. Without `window` or "
                    "`period`, finished work never runs again."),
     SIMPLE_TTL_ARG(3, begin_args),

@@ -6,7 +6,6 @@
 #include "coord/access/configuration_rights.h"
 #include "coord/access/auth.h"
 #include "coord/primitive/backup.h"
-#include "coord/issuer/issuer.h"
 #include "coord/txn/txn.h"
 #include "coordd/process/log.h"
 #include "coordd/node/cluster/foreign_peers.h"
@@ -67,7 +66,6 @@ static void warn_of_expiry(struct node *node, struct call *call)
 void authorize_prepare(struct node *node, struct call *call)
 {
     if (call->work.operation->kind != OPERATION_COMMAND) return;
-    warn_once(call, issuer_warning(call->work.operation, call->work.args));
     warn_of_expiry(node, call);
 }
 

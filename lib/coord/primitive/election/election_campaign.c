@@ -42,9 +42,10 @@ struct campaign_args {
         FIELD(11, BOOL, campaign_args, ask_to_yield, "ask_to_yield", .level = 5,                             \
               .about = "Whether to ask a leader of lower priority to resign, for as long as this candidate " \
                        "is first in the queue. Unlike `preempt`, it never ends the leader's term."),         \
-        ASSUME_DEAD_FIELD(12, campaign_args,                                                                 \
-                          "With `preempt`, whether the leader or former leader has stopped, so that this "   \
-                          "candidate does not wait for it (default: false).")
+        ASSUME_DEAD_FIELD_IF(                                                                                \
+            "preempt", 12, campaign_args,                                                                    \
+            "With `preempt`, whether the leader or former leader has stopped, so that this "                 \
+            "candidate does not wait for it (default: false).")
 
 static const struct field campaign_fields[] = {
     CANDIDATE_FIELDS,

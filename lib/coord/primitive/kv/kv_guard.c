@@ -106,7 +106,7 @@ static const struct field put_fields[] = {
     FIELD(3, NAME, put_args, election, "election", .flags = FIELD_EITHER, .max = 255, .level = 3,
           .about = "Election whose current fencing token every write must send, as `Coord-Fence: "
                    "election/NAME:TOKEN`. Cannot be combined with `lock`."),
-    FIELD(4, UINT, put_args, if_match, "if_match", .level = 6,
+    FIELD(4, UINT, put_args, if_match, "if_match", .min = 1, .level = 6,
           .about = "The `revision` that you read earlier. The request succeeds only if the guard has not "
                    "changed since then."),
 };

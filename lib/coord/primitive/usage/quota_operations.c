@@ -26,7 +26,7 @@ static const struct field put_fields[] = {
               "objects other than keys and tasks may together use this size plus 1 MiB, however full the "
               "quota is. For locks, elections, leases, groups, barriers, rate limits and counters, the "
               "addition is 64 MiB."),
-    FIELD(4, UINT, quota_args, if_match, "if_match",
+    FIELD(4, UINT, quota_args, if_match, "if_match", .min = 1,
           .about = "The `revision` that you read earlier. The request succeeds only if the quota has not "
                    "been set since then."),
 };

@@ -81,17 +81,17 @@ static const struct field join_fields[] = {
           .about = "Name of the group, which is created on first use."),
     FIELD(2, NAME, group_join_args, id, "id", .flags = FIELD_REQUIRED, .max = GROUP_ID_MAX,
           .about = "ID of the member, which must be unique within the group."),
-    FIELD(3, TEXT, group_join_args, address, "address", .max = 255,
+    FIELD(3, TEXT, group_join_args, address, "address", .flags = FIELD_CONTENT, .max = 255,
           .about = "Address at which the member can be reached, usually HOST:PORT."),
-    FIELD(4, TEXT, group_join_args, zone, "zone", .max = 64,
+    FIELD(4, TEXT, group_join_args, zone, "zone", .flags = FIELD_CONTENT, .max = 64,
           .about = "Zone in which the member runs, such as an availability zone."),
-    FIELD(5, TEXT, group_join_args, version, "version", .max = 64,
+    FIELD(5, TEXT, group_join_args, version, "version", .flags = FIELD_CONTENT, .max = 64,
           .about = "Version of the software that the member runs."),
-    FIELD(6, JSON, group_join_args, meta, "meta", .max = 4096,
+    FIELD(6, JSON, group_join_args, meta, "meta", .flags = FIELD_CONTENT, .max = 4096,
           .about = "Any JSON value that describes the member."),
-    FIELD(7, TEXTS, group_join_args, tags, "tags", .max = 32,
+    FIELD(7, TEXTS, group_join_args, tags, "tags", .flags = FIELD_CONTENT, .max = 32,
           .about = "Tags by which member lists and broadcasts can select the member."),
-    FIELD(8, UINT, group_join_args, weight, "weight", .max = GROUP_WEIGHT_MAX,
+    FIELD(8, UINT, group_join_args, weight, "weight", .flags = FIELD_CONTENT, .max = GROUP_WEIGHT_MAX,
           .initial = GROUP_WEIGHT_DEFAULT,
           .about = "Relative share of picks, keys and shards, as an integer. Use 50 for half the default "
                    "share, and 0 for a standby member."),
@@ -99,7 +99,7 @@ static const struct field join_fields[] = {
           .max = LEASE_TTL_MAX_MS,
           .about = "How long the member may go without a heartbeat before it fails. The default is the "
                    "group's `ttl`. It cannot be changed after joining."),
-    FIELD(10, UINT, group_join_args, token, "token",
+    FIELD(10, UINT, group_join_args, token, "token", .min = 1,
           .about = "Fencing token of the current membership, to update the member's details. If omitted, a "
                    "new membership starts."),
     FIELD(11, CHOICE, group_join_args, on_conflict, "on_conflict", .initial = OBJECT_TAKEOVER,
@@ -127,7 +127,7 @@ const struct record group_join_record = RECORD("group_join", group_join_args, jo
 
 static const struct field leave_fields[] = {
     MEMBER_FIELDS(group_leave_args),
-    FIELD(3, UINT, group_leave_args, token, "token",
+    FIELD(3, UINT, group_leave_args, token, "token", .needs = "!force",
           .about = "Fencing token of the membership, as returned by the join."),
     FIELD(4, BOOL, group_leave_args, force, "force",
           .about = "Remove the member without its token, even if it has failed. This requires the `manage` "
@@ -143,7 +143,7 @@ const struct record group_leave_record = RECORD("group_leave", group_leave_args,
 
 static const struct field drain_fields[] = {
     MEMBER_FIELDS(group_drain_args),
-    FIELD(3, UINT, group_drain_args, token, "token",
+    FIELD(3, UINT, group_drain_args, token, "token", .min = 1,
           .about =
               "Fencing token of the membership. Without it, the request requires the `manage` permission."),
     FIELD(4, BOOL, group_drain_args, undo, "undo",
@@ -162,7 +162,7 @@ const struct record group_drain_record = RECORD("group_drain", group_drain_args,
 
 static const struct field fail_fields[] = {
     MEMBER_FIELDS(group_fail_args),
-    FIELD(3, UINT, group_fail_args, token, "token",
+    FIELD(3, UINT, group_fail_args, token, "token", .min = 1,
           .about = "Mark the member as failed only if this is still its fencing token."),
 };
 const struct record group_fail_record = RECORD("group_fail", group_fail_args, fail_fields);
@@ -281,7 +281,8 @@ static const struct field pick_fields[] = {
     FIELD(3, TEXT, group_pick_args, key, "key", .max = 480,
           .about = "With `policy=hash`, the key whose owner is picked."),
     FIELD(4, TEXT, group_pick_args, zone, "zone", .max = 64, .about = "Zone of the caller."),
-    FIELD(5, CHOICE, group_pick_args, zone_rule, "zone_rule", .initial = ZONE_PREFER, .choices = zone_choices,
+    FIELD(5, CHOICE, group_pick_args, zone_rule, "zone_rule", .needs = "zone", .initial = ZONE_PREFER,
+          .choices = zone_choices,
           .about = "Whether members in `zone` are preferred (`prefer`) or required (`only`)."),
     FIELD(6, UINT, group_pick_args, n, "n", .min = 1, .max = PICKS_MAX, .initial = 1,
           .about = "Number of different members to pick."),
@@ -397,10 +398,11 @@ static const struct field broadcast_fields[] = {
           .about = "Tag that a member must have to receive the broadcast."),
     FIELD(6, DURATION, group_broadcast_args, timeout_ms, "timeout", .min = 100, .max = TIMEOUT_MAX_MS,
           .initial = TIMEOUT_MS, .about = "How long the recipients have to acknowledge the broadcast."),
-    FIELD(7, UINT, group_broadcast_args, percent, "percent", .min = 1, .max = PERCENT, .initial = PERCENT,
+    FIELD(7, UINT, group_broadcast_args, percent, "percent", .needs = "!count", .min = 1, .max = PERCENT,
+          .initial = PERCENT,
           .about =
               "Percentage of the recipients that must acknowledge the broadcast for it to be satisfied."),
-    FIELD(8, UINT, group_broadcast_args, count, "count", .max = GROUP_RECIPIENTS_MAX,
+    FIELD(8, UINT, group_broadcast_args, count, "count", .min = 1, .max = GROUP_RECIPIENTS_MAX,
           .about = "Number of acknowledgments that satisfy the broadcast. If set, it replaces `percent`."),
 };
 const struct record group_broadcast_record =

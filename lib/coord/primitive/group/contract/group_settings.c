@@ -9,7 +9,7 @@ enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, PROBES_DEFAULT =
 
 static const char *const detector_choices[] = {"fixed", "phi", NULL};
 
-/* X(number, type, member, name of the argument, min, max, initial, about). This one list defines the row,
+/* X(number, type, member, name of the argument, min, max, initial, about, further initializers). This one list defines the row,
  * the response, the arguments and the defaults. */
 #define SETTINGS(X)                                                                                          \
     X(2, DURATION, ttl_ms, "ttl", SECOND, DAY, 15ULL * SECOND,                                               \
@@ -18,7 +18,8 @@ static const char *const detector_choices[] = {"fixed", "phi", NULL};
       "How long a member may go without a heartbeat before it becomes suspect. 0 selects two thirds of "     \
       "its TTL plus half a second.")                                                                         \
     X(4, UINT, phi, "phi", 10, 160, 80,                                                                      \
-      "With `detector=phi`, the suspicion threshold in tenths. For example, 85 means a phi of 8.5.")         \
+      "With `detector=phi`, the suspicion threshold in tenths. For example, 85 means a phi of 8.5.",         \
+      .needs = "detector=phi")                                                                               \
     X(5, DURATION, probation_ms, "probation", 0, DAY, MINUTE,                                                \
       "How long a member that restarts after a failure is not eligible, unless no other member is. "         \
       "The duration doubles with each "                                                                      \
@@ -34,10 +35,12 @@ static const char *const detector_choices[] = {"fixed", "phi", NULL};
       "ones suspect. 0 disables the guard.")                                                                 \
     X(9, UINT, guard_min, "guard_min", 1, 100000, 3,                                                         \
       "Number of members that may fail within one TTL without triggering the mass-failure guard, even "      \
-      "if they exceed the percentage set by `guard`.")                                                       \
+      "if they exceed the percentage set by `guard`.",                                                       \
+      .needs = "guard")                                                                                      \
     X(10, DURATION, guard_max_ms, "guard_max", SECOND, DAY, 2ULL * MINUTE,                                   \
       "How long the mass-failure guard keeps members suspect. After that, it lets a tenth of the group "     \
-      "fail every 10 seconds.")                                                                              \
+      "fail every 10 seconds.",                                                                              \
+      .needs = "guard")                                                                                      \
     X(11, UINT, rise, "rise", 1, 100, 2,                                                                     \
       "Number of consecutive heartbeats that must report better health before the change takes effect.")     \
     X(12, UINT, fall, "fall", 1, 100, 2,                                                                     \
@@ -48,31 +51,32 @@ static const char *const detector_choices[] = {"fixed", "phi", NULL};
     X(14, UINT, eject_percent, "eject", 0, 100, 0,                                                           \
       "Percentage of failed calls at which a member is ejected. 0 disables ejection.")                       \
     X(15, UINT, eject_requests, "eject_requests", 1, 1000000, 20,                                            \
-      "Minimum number of reported calls within 10 seconds before a member can be ejected.")                  \
+      "Minimum number of reported calls within 10 seconds before a member can be ejected.",                  \
+      .needs = "eject")                                                                                      \
     X(16, UINT, eject_reporters, "eject_reporters", 1, 1000, 2,                                              \
-      "Number of different clients that must report failures before a member is ejected.")                   \
+      "Number of different clients that must report failures before a member is ejected.", .needs = "eject") \
     X(17, DURATION, eject_ms, "eject_for", SECOND, DAY, 30ULL * SECOND,                                      \
-      "Duration of a member's first ejection. It doubles with each further ejection.")                       \
+      "Duration of a member's first ejection. It doubles with each further ejection.", .needs = "eject")     \
     X(18, DURATION, eject_max_ms, "eject_for_max", SECOND, DAY, 5ULL * MINUTE,                               \
-      "Maximum duration of an ejection.")                                                                    \
+      "Maximum duration of an ejection.", .needs = "eject")                                                  \
     X(19, UINT, eject_max_percent, "eject_max", 0, 100, 30,                                                  \
-      "Maximum percentage of members that may be ejected or half-open at the same time.")                    \
+      "Maximum percentage of members that may be ejected or half-open at the same time.", .needs = "eject")  \
     X(20, UINT, shards, "shards", 0, GROUP_SHARDS_MAX, 0,                                                    \
       "Number of shards to distribute among the members. 0 disables sharding.")                              \
     X(21, DURATION, rebalance_ms, "rebalance", 0, DAY, 10ULL * SECOND,                                       \
-      "Delay between a change of members and the resulting shard moves.")                                    \
+      "Delay between a change of members and the resulting shard moves.", .needs = "shards")                 \
     X(22, UINT, move_limit, "move_limit", 1, GROUP_SHARDS_MAX, 64,                                           \
-      "Maximum number of shards that move at the same time.")                                                \
+      "Maximum number of shards that move at the same time.", .needs = "shards")                             \
     X(23, UINT, max_members, "max_members", 1, 1000000, 100000,                                              \
       "Maximum number of alive and suspect members. Further joins are rejected. To stay within this "        \
       "number, coordd also deletes the oldest failed or departed members early.")
 
-#define OF_ROW(position, kind, field, argument, least, most, first, phrase)                                  \
-    FIELD(position, kind, group_config, field, #field, .about = (phrase)),
-#define OF_PUT(position, kind, field, argument, least, most, first, phrase)                                  \
+#define OF_ROW(position, kind, field, argument, least, most, first, ...)                                     \
+    FIELD(position, kind, group_config, field, #field, .about = __VA_ARGS__),
+#define OF_PUT(position, kind, field, argument, least, most, first, ...)                                     \
     FIELD(position, kind, group_put_args, config.field, argument, .min = (least), .max = (most),             \
-          .initial = (first), .shown = #field, .about = (phrase)),
-#define OF_DEFAULT(position, kind, field, argument, least, most, first, phrase) .field = (first),
+          .initial = (first), .shown = #field, .about = __VA_ARGS__),
+#define OF_DEFAULT(position, kind, field, argument, least, most, first, ...) .field = (first),
 
 #define DETECTOR                                                                                             \
     "Failure detector that makes a member suspect: after a `fixed` time without heartbeats, "                \
@@ -99,8 +103,8 @@ static const struct field put_fields[] = {
     SETTINGS(OF_PUT) FIELD(25, CHOICE, group_put_args, config.detector, "detector", .initial = DETECTOR_FIXED,
                            .choices = detector_choices, .about = DETECTOR),
     FIELD(26, BOOL, group_put_args, config.leader, "leader", .about = LEADER),
-    FIELD(27, UINT, group_put_args, config.eject_probes, "eject_probes", .min = 1, .max = 1000,
-          .initial = PROBES_DEFAULT, .about = PROBES),
+    FIELD(27, UINT, group_put_args, config.eject_probes, "eject_probes", .needs = "eject", .min = 1,
+          .max = 1000, .initial = PROBES_DEFAULT, .about = PROBES),
     IF_MATCH_FIELD(62, group_put_args),
     FIELD_GIVEN(63, group_put_args),
 };

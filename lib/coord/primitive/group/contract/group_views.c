@@ -22,7 +22,7 @@ static const struct field group_fields[] = {
               "Number of members whose TTL has expired and that the mass-failure guard is keeping suspect."),
     FIELD(9, TIME, group_view, row.guarded_ms, "guarded_since",
           .about = "Time at which the mass-failure guard became active, or null if it is not active."),
-    FIELD(10, RECORD, group_view, config, "config", .record = &group_config_record,
+    FIELD(10, RECORD, group_view, config, "config", .flags = FIELD_SETTINGS, .record = &group_config_record,
           .about = "Settings of the group."),
     FIELD(11, TIME, group_view, row.created_ms, "created", .about = "Time at which the group was created."),
     FIELD(12, UINT, group_view, row.version, "version",

@@ -113,8 +113,8 @@ static const struct field cancel_fields[] = {
           .about = "ID of the task."),
     FIELD(3, TEXT, task_cancel_args, reason, "reason", .max = 255,
           .about = "Reason for the cancellation, which the worker and other clients can read."),
-    FIELD(4, DURATION, task_cancel_args, grace_ms, "grace", .max = QUEUE_DURATION_MAX_MS,
-          .initial = QUEUE_GRACE_MS,
+    FIELD(4, DURATION, task_cancel_args, grace_ms, "grace", .needs = "!if_unclaimed",
+          .max = QUEUE_DURATION_MAX_MS, .initial = QUEUE_GRACE_MS,
           .about =
               "How long the worker of a claimed task has to stop before it loses the claim. With 0, it "
               "loses the claim immediately. A second request can shorten this time, but cannot extend it."),

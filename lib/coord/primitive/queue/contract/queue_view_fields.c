@@ -98,8 +98,8 @@ static const struct field view_fields[] = {
           .about = "Totals since the queue was created."),
     FIELD(17, RECORD, queue_view, rates, "rates", .record = &rates_record,
           .about = "Statistics for the last 1, 5 and 15 minutes."),
-    FIELD(18, RECORD, queue_view, shown_config, "config", .record = &queue_config_record,
-          .about = "Settings of the queue."),
+    FIELD(18, RECORD, queue_view, shown_config, "config", .flags = FIELD_SETTINGS,
+          .record = &queue_config_record, .about = "Settings of the queue."),
     CREATED,
     FIELD(
         21, LIST, queue_view, minutes, "minutes", .flags = FIELD_ON_REQUEST, .level = 5,
@@ -111,7 +111,8 @@ static const struct field view_fields[] = {
           .record = &queue_cause_record,
           .about = "Why tasks are waiting, most important first. Present only with `causes=true`, and only "
                    "if there is a cause."),
-    FIELD(23, TEXTS, queue_view, overrides, "overrides", .flags = FIELD_ON_REQUEST, .level = 8,
+    FIELD(23, TEXTS, queue_view, overrides, "overrides", .flags = FIELD_ON_REQUEST | FIELD_OVERRIDES,
+          .level = 8,
           .about = "Which of `retain_done`, `retain_cancelled`, `retain_max` and `group_order` were set "
                    "explicitly. Present only with `overrides=true`, and only if there is one."),
     FIELD(24, LIST, queue_view, rights, "rights", .flags = FIELD_ON_REQUEST, .level = 9,
@@ -127,7 +128,7 @@ static const struct field get_fields[] = {
           .about = "Whether to include the statistics of each of the last 16 minutes."),
     FIELD(3, BOOL, queue_get_args, causes, "causes", .level = 6,
           .about = "Whether to explain why tasks are waiting."),
-    FIELD(4, BOOL, queue_get_args, overrides, "overrides", .level = 8,
+    FIELD(4, BOOL, queue_get_args, overrides, "overrides", .flags = FIELD_OVERRIDES, .level = 8,
           .about = "Whether to list the explicit settings that behave differently when they are omitted."),
 };
 const struct record queue_get_record = RECORD("queue_get", queue_get_args, get_fields);
