@@ -131,7 +131,7 @@ def test_an_error_names_its_line_and_changes_nothing(site: Site) -> None:
             ("groups:", "group:", 19, "unknown section"), ("groups:", "---\ngroup:", 20, "unknown section"),
             ("{team: shop}", "team:\xa0shop", 18, "no-break"), ("x-retries", "```yaml\nx-retries", 1, "Markdown"),
             ("!!str", "!env", 17, "tags"), ("may: [read]", "can: [read]", 26, "can"),
-            ("headers: {team: shop}", "every: 1h", 12, "one of cron and every"), ("path: /*", "path: /*/x", 24, "path")):
+            ("time_zone: europe/berlin", "every: 1h", 12, "one of cron and every"), ("path: /*", "path: /*/x", 24, "path")):
         for options in ((), ("--diff",)):
             message = site.apply(FILE.replace(old, new), *options, status=2)
             assert f"-:{line}: " in message and cause in message, message
@@ -260,7 +260,7 @@ def test_an_owner_does_not_overwrite_a_concurrent_change(site: Site, path: str, 
 def test_an_owner_resets_only_the_settings_that_it_applied(site: Site) -> None:
     bare = "queues: {shop-mail: {%s}}\ngroups: {shop-web: {%s}}\npolicies: {shop-read: {}}\n" \
            "schedules: {shop-nightly: {queue: shop-reports, every: 1h}}"
-    site.apply(FILE)
+    site.apply(FILE.replace("    time_zone: europe/berlin\n", ""))
     expected = json.loads(site.export())
     assert "keeps its backoff" in site.apply(bare % ("max_attempts: 7", "panic: 9"), *OWNER)
     site.apply(bare % ("max_attempts: 7, dedup: off", "panic: 9"), *OWNER)
