@@ -141,6 +141,7 @@ bool declarations_report_doubts(struct declarations *declarations, const struct 
     for (enum section section = 0; section < SECTIONS; section++)
         for (struct declaration *each = declarations->first[section]; each; each = each->next)
             for (; each->doubts; each->doubts = each->doubts->link.next) {
+                if (!each->doubts->detail.size) continue;
                 bool is_error = each == rejected && slice_equal(each->doubts->path, path);
                 document_report(each->document, line_of(each->source, each->doubts->path), "%s%s %.*s: %.*s",
                                 is_error ? "" : "warning: ", section_names[section].singular,
