@@ -65,8 +65,6 @@ def test_an_expiring_token_is_warned_and_its_loss_is_diagnosed(secured: Node) ->
 
 def test_configuration_lasts_as_long_as_its_binding_allows(secured: Node, tmp_path: Path) -> None:
     issuer, rotated = Issuer(tmp_path), Issuer(tmp_path, kid="two")
-    trust(secured, issuer, False)
-    assert all(warnings(secured, issuer.sign()))
     trust(secured, issuer, True)
     assert not any(warnings(secured, issuer.sign()))
     trust(secured, rotated, False)
@@ -75,6 +73,20 @@ def test_configuration_lasts_as_long_as_its_binding_allows(secured: Node, tmp_pa
     wait_for_problems(secured)
     call(secured, "DELETE", "auth/issuers/ci")
     wait_for_problems(secured, "schedules", "queues", "leases")
+
+
+def test_a_jwt_without_a_lasting_binding_only_repeats_stored_configuration(secured: Node, tmp_path: Path) -> None:
+    trust(secured, issuer := Issuer(tmp_path), False)
+    schedule = {"queue": "target", "every": "1h"}
+    for method, path, body in (("PUT", "schedules/s", schedule), ("PUT", "queues/q", {"dead_letter": "target"}),
+                               ("PATCH", "queues/q", {"dead_letter": "target"}),
+                               ("POST", "txn", {"then": [{"op": "schedule.put", "schedule": "s"} | schedule]})):
+        status, _, error = ask(secured, issuer.sign(), method, "/v1/" + path, body)
+        assert status == 400 and "lasting_configuration" in error["detail"], (path, error)
+    assert ask(secured, ADMIN, "GET", "/v1/schedules/s")[0] == ask(secured, ADMIN, "GET", "/v1/queues/q")[0] == 404
+    configure(secured, ADMIN)
+    assert all(warnings(secured, issuer.sign()))
+    call(secured, "PATCH", "schedules/s", {"every": "2h"}, issuer.sign())
 
 
 def test_lasting_configuration_acts_after_its_jwt_has_expired(secured: Node, tmp_path: Path) -> None:

@@ -99,6 +99,13 @@ static bool loses_rights(struct apply *apply, struct slice queue, struct list ac
            !configuration_may_run(apply, lasting, actions);
 }
 
+const struct field *configuration_target(const struct operation *operation)
+{
+    if (!operation->shown) return NULL;
+    bool is_schedule = record_field(operation->args, SLICE("schedule")) != NULL;
+    return record_field(operation->args, slice_text(is_schedule ? "queue" : "dead_letter"));
+}
+
 bool configuration_will_expire(struct apply *apply, const struct operation *operation, const void *args)
 {
     const struct operation_item *part;
@@ -108,8 +115,7 @@ bool configuration_will_expire(struct apply *apply, const struct operation *oper
     }
     if (operation->shown) {
         bool is_schedule = record_field(operation->args, SLICE("schedule")) != NULL;
-        const struct field *field =
-            record_field(operation->args, slice_text(is_schedule ? "queue" : "dead_letter"));
+        const struct field *field = configuration_target(operation);
         struct slice queue = field ? slice_at(field, args) : (struct slice){0};
         return (is_schedule || queue.size) && loses_rights(apply, queue, (struct list){0});
     }

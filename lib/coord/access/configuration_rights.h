@@ -18,6 +18,8 @@ const struct caller *configuration_caller(struct apply *apply, const struct call
 bool configuration_may_enqueue(struct apply *apply, const struct caller *by, struct slice queue);
 /* Whether the configuration may run all operations (struct operation_item). A NULL caller is anonymous. */
 bool configuration_may_run(struct apply *apply, const struct caller *by, struct list operations);
+/* Returns the argument that names the queue to which the operation's configuration adds tasks, or NULL. */
+const struct field *configuration_target(const struct operation *operation);
 /* Whether the request stores configuration that stops working when the credential of apply->caller expires. */
 bool configuration_will_expire(struct apply *apply, const struct operation *operation, const void *args);
 

@@ -5,6 +5,7 @@
 #include "api/call/problem.h"
 #include "coord/access/configuration_rights.h"
 #include "coord/access/auth.h"
+#include "coord/codec/record_field.h"
 #include "coord/primitive/backup.h"
 #include "coord/txn/txn.h"
 #include "coordd/process/log.h"
@@ -52,21 +53,49 @@ static void warn_once(struct call *call, const char *warning)
         call->response.warning = warning_join(&call->arena, earlier, slice_text(warning));
 }
 
-static void warn_of_expiry(struct node *node, struct call *call)
+/* A JWT cannot be rotated, so a schedule or dead_letter that depends on it is certain to stop. Like any doubt, this
+ * lets a client repeat what is already stored. */
+static void doubt_targets(struct apply *apply, struct call *call, const struct operation *operation,
+                          const void *args)
+{
+    const struct operation_item *part;
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+        doubt_targets(apply, call, part->operation, part->args);
+    const struct field *field = configuration_target(operation);
+    struct slice queue = field ? slice_at(field, args) : (struct slice){0};
+    if (!queue.size || !configuration_may_enqueue(apply, apply->caller, queue) ||
+        !configuration_will_expire(apply, operation, args))
+        return;
+    struct doubt *doubt = arena_alloc(&call->arena, sizeof *doubt);
+    *doubt = (struct doubt){.kind = DOUBT_VALUE,
+                            .path = slice_text(field->name),
+                            .detail = SLICE("this setting would stop working when your JWT expires; add "
+                                            "lasting_configuration to its binding, or use an access token"),
+                            .shown = operation->shown,
+                            .record = operation->args,
+                            .args = args,
+                            .field = field};
+    CHAIN_APPEND(&call->request.doubts, doubt, link);
+}
+
+static void check_expiry(struct node *node, struct call *call)
 {
     struct apply apply;
     if (!node->request.authorization.on || !call->work.caller) return;
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
     apply.caller = call->work.caller;
-    if (configuration_will_expire(&apply, call->work.operation, call->work.args))
+    if (configuration_will_expire(&apply, call->work.operation, call->work.args)) {
         warn_once(call, CONFIGURATION_EXPIRY_WARNING);
+        if (apply.caller->kind == CALLER_JWT && !call->work.admitted)
+            doubt_targets(&apply, call, call->work.operation, call->work.args);
+    }
     arena_reset(&node->arena);
 }
 
 void authorize_prepare(struct node *node, struct call *call)
 {
     if (call->work.operation->kind != OPERATION_COMMAND) return;
-    warn_of_expiry(node, call);
+    check_expiry(node, call);
 }
 
 void authorize_explain(struct node *node, const struct apply *apply)
