@@ -63,6 +63,72 @@ def test_tasks_that_cannot_succeed(everyone):
         assert "failed on purpose" in t.c.send("result", **named(t), task=id).error("other")["message"]
 
 
+def test_an_error_that_cannot_be_printed_is_an_ordinary_failure(everyone):
+    @everyone
+    def _(t):
+        t.c.send("work", queue=t.name)
+        for _ in range(2):  # The first task leaves the worker's only slot usable.
+            id = t.api("POST", "queues/{}/tasks", {"payload": {"do": "unprintable"}, "max_attempts": 1})["id"]
+            task = t.task(id + "?wait=50s")
+            assert task["dead_reason"] == "failures" and task["error"], (t.name, task)
+
+
+def hold_key(t, payload):
+    """Enqueues a task as a producer of 0.10.0 does."""
+    return t.api("POST", "queues/{}/tasks", {"payload": payload, "key": "k"})["id"]
+
+
+@pytest.mark.parametrize("duplicate", ["existing", "replace"])
+def test_a_key_never_merges_tasks_with_different_names(everyone, duplicate):
+    def case(payload, count):
+        def run(t):
+            id = hold_key(t, payload)
+            submit = t.c.send("submit", **named(t), arguments=[ARGS] * count, key="k", duplicate=duplicate)
+            assert f"/{id}" in submit.error("refused", "task_duplicate")["message"]
+            assert t.task(id)["payload"] == payload and t.api("GET", "queues/{}")["ready"] == 1, t.name
+        return run
+
+    other = {"task": "reindex", "args": {}}
+    everyone(case(other, 1), case(other, 3), case("not named", 1))
+
+
+@pytest.mark.parametrize("duplicate", ["existing", "replace"])
+def test_old_and_new_producers_share_the_keys_of_a_name(everyone, duplicate):
+    def submit(t, *texts):
+        return t.c.do("submit", **named(t), arguments=[ARGS | {"text": text} for text in texts], key="k", duplicate=duplicate)
+
+    def the_old_one_is_first(t):
+        id = hold_key(t, {"task": t.name, "args": {"text": "old"}})
+        assert submit(t, "a") + submit(t, "b", "c") == [id] * 3
+        assert t.task(id)["payload"]["args"]["text"] == ("c" if duplicate == "replace" else "old"), t.name
+
+    def the_new_one_is_first(t):
+        assert submit(t, "a", "b") == [hold_key(t, {"task": t.name, "args": {}})] * 2
+        assert t.api("GET", "queues/{}")["ready"] == 1
+
+    def the_holder_cannot_be_read(t):
+        id = hold_key(t, {"task": t.name, "args": {}})
+        relay = t.relay(lambda request: response(403, "forbidden") if request.method == "GET" else PASS)
+        assert t.client([relay.url]).do("submit", **named(t), arguments=[ARGS], key="k", duplicate=duplicate) == [id]
+        eventually(lambda: "holds its key has the same name" in t.driver.log.read_text(), f"{t.name} warns")
+
+    everyone(the_old_one_is_first, the_new_one_is_first, the_holder_cannot_be_read)
+
+
+def test_a_job_reports_whether_it_was_deduplicated(everyone):
+    @everyone
+    def _(t):
+        def job(duplicate):
+            return t.c.do("job", **named(t), arguments=ARGS, key="k", duplicate=duplicate)
+
+        first = job("replace")
+        assert (first["deduplicated"], first["replaced"]) == (False, False), t.name
+        assert job("existing") == first | {"deduplicated": True}, t.name
+        assert job("replace") == first | {"deduplicated": True, "replaced": True}, t.name
+        t.api("POST", "queues/{}/claim?ttl=10m")
+        assert job("replace") == first | {"deduplicated": True}, t.name
+
+
 def test_the_vectors_of_the_task_format(everyone):
     vectors = json.loads(Path(__file__).with_name("task_vectors.json").read_text(encoding="utf-8"))
     rows = [(kind, args, results) for kind, each in vectors.items() for args, *results in each["valid"]]

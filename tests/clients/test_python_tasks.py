@@ -8,10 +8,12 @@ from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 from typing import Generic, Literal, NamedTuple, NewType, TypedDict, TypeVar
+from urllib.parse import urlsplit
 from uuid import UUID
 
 import pytest
 
+from tests.clients.relay import PASS, Relay, response
 from tests.support.node import binary
 from tests.support.python_library import coordd
 
@@ -203,3 +205,44 @@ def test_an_unknown_argument_leaves_the_task_to_a_newer_worker(node):
     id = node.client.enqueue("deployed", {"task": "send", "args": {"locale": "de"}})
     pytest.raises(Exception, node.run_until_empty, app).match("no parameter 'locale'")
     pytest.raises(TimeoutError, task.job(id).result, wait=0)
+
+
+def test_a_coroutine_stores_a_checkpoint_without_blocking_its_loop(node):
+    async def main(app):
+        @app.task(queue="checkpoints", max_attempts=1)
+        async def export() -> None:
+            storing = asyncio.create_task(coordd.current_task().aprogress({"row": 900}))
+            await asyncio.sleep(0)
+            loop_ran.set()
+            await storing
+
+        stop = asyncio.Event()
+        worker = asyncio.create_task(app.awork(stop=stop))
+        job = await export.aenqueue()
+        await job.aresult(wait=60)
+        stop.set()
+        await worker
+        return job.id
+
+    def hold_the_checkpoint(request):
+        return PASS if "/progress" not in request.target or loop_ran.wait(30) else response(400, "the loop is blocked")
+
+    loop_ran = threading.Event()
+    with Relay(urlsplit(node.url).port, hold_the_checkpoint) as relay, coordd.Client(relay.url) as client:
+        id = asyncio.run(main(coordd.App(client)))
+    assert node.client.call("queue.get_task", {"queue": "checkpoints", "id": id})["progress"] == {"row": 900}
+
+
+@pytest.mark.parametrize("duplicate", ["existing", "replace"])
+def test_the_keys_of_a_list_are_checked_together(node, duplicate):
+    def calls(task, count):
+        return [task.options(key=f"customer-{number}", duplicate=duplicate).prepare() for number in range(count)]
+
+    with Relay(urlsplit(node.url).port, records_probes=False) as relay, coordd.Client(relay.url) as client:
+        app = coordd.App(client)
+        reindex, bill = (app.task(name=name, queue=duplicate)(lambda: None) for name in ("reindex", "bill"))
+        pytest.raises(coordd.Refused, app.enqueue_many, calls(reindex, 1) + calls(bill, 1)).match('has the name "reindex"')
+        first, second = (app.enqueue_many(calls(reindex, 300)) for _ in range(2))
+        assert [job.id for job in first] == [job.id for job in second] and len(relay.requests) < 30
+        assert {(job.deduplicated, job.replaced) for job in second} == {(True, duplicate == "replace")}
+        pytest.raises(coordd.Refused, app.enqueue_many, calls(bill, 300)).match('has the name "reindex"')

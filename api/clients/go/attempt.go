@@ -66,6 +66,9 @@ func (w *worker) start(task *RawTask) {
 		}()
 		if g.Check() == nil {
 			result, err = w.handle(g.ctx, task)
+			if err != nil { // The methods of an error can panic, as those of a nil pointer do. Here, that is recovered.
+				errors.As(err, new(*ending))
+			}
 		}
 	}()
 }

@@ -17,6 +17,7 @@ type callOptions struct {
 	grant      *Grant
 	pins       []*pin
 	timeout    time.Duration
+	named      bool // The call enqueues a named task.
 	err        error
 }
 

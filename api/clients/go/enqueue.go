@@ -48,16 +48,27 @@ func (t *NewTask) argumentsWith(options api.Args) api.Args {
 
 // Enqueue adds a task whose payload is encoded as JSON, and returns its ID.
 func (c *Client) Enqueue(ctx context.Context, queue string, payload any, options ...Option) (id string, err error) {
+	outcome, err := c.enqueue(ctx, queue, payload, options)
+	return outcome.ID, err
+}
+
+func (c *Client) enqueue(ctx context.Context, queue string, payload any, options []Option) (outcome Enqueued, err error) {
 	o := optionsOf(api.Args{"queue": queue}, options)
 	task := &NewTask{Queue: queue, Payload: payload, Headers: o.copyHeaders()}
 	err = c.aroundEnqueue(ctx, []*NewTask{task}, func(ctx context.Context) error {
-		var result api.TaskEnqueued
 		o.arguments = task.argumentsWith(o.arguments)
-		err := c.call(ctx, "queue.enqueue", o, &result)
-		task.ID = result.ID
+		responses, err := c.guardKey(ctx, task, o, func() ([]enqueueResponse, error) {
+			responses := make([]enqueueResponse, 1)
+			return responses, c.call(ctx, "queue.enqueue", o, &responses[0])
+		})
+		if err == nil {
+			outcome = responses[0].outcome(o)
+			task.ID = outcome.ID
+		}
 		return err
 	})
-	return task.ID, err
+	outcome.ID = task.ID // A middleware may have set it.
+	return outcome, err
 }
 
 // EnqueueMany adds one task for each payload, and returns their IDs in the same order. The options apply to each task.
@@ -89,7 +100,7 @@ func EnqueueMany[T any](ctx context.Context, c *Client, queue string, payloads [
 }
 
 // enqueueBatch sends as many of the tasks as fit into one request. The first one has the given position in the caller's list.
-func (c *Client) enqueueBatch(ctx context.Context, queue string, tasks []*NewTask, o callOptions, position int) ([]api.TaskEnqueued, error) {
+func (c *Client) enqueueBatch(ctx context.Context, queue string, tasks []*NewTask, o callOptions, position int) ([]enqueueResponse, error) {
 	if after, _ := o.arguments["after"].([]string); len(after) > 0 {
 		tasks = tasks[:min(len(tasks), max(enqueueDependencies/len(after), 1))]
 	}
@@ -111,7 +122,7 @@ func (c *Client) enqueueBatch(ctx context.Context, queue string, tasks []*NewTas
 	if position > 0 {
 		o = o.withKeySuffix(fmt.Sprint("#", position))
 	}
-	return c.sendTasks(ctx, queue, items, o)
+	return c.guardKey(ctx, tasks[0], o, func() ([]enqueueResponse, error) { return c.sendTasks(ctx, queue, items, o) })
 }
 
 func (o callOptions) withKeySuffix(suffix string) callOptions {
@@ -123,9 +134,9 @@ func (o callOptions) withKeySuffix(suffix string) callOptions {
 }
 
 // sendTasks halves a request that is too large. With an error, it returns the tasks that were enqueued before.
-func (c *Client) sendTasks(ctx context.Context, queue string, items []json.RawMessage, o callOptions) ([]api.TaskEnqueued, error) {
+func (c *Client) sendTasks(ctx context.Context, queue string, items []json.RawMessage, o callOptions) ([]enqueueResponse, error) {
 	o.arguments = api.Args{"queue": queue, "tasks": document{items}}
-	var result struct{ Tasks []api.TaskEnqueued }
+	var result struct{ Tasks []enqueueResponse }
 	switch err := c.call(ctx, "queue.enqueue_many", o, &result); {
 	case refusal(err).Code == "body_too_large" && len(items) > 1:
 		first, err := c.sendTasks(ctx, queue, items[:len(items)/2], o.withKeySuffix("-a"))

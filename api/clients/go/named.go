@@ -30,14 +30,20 @@ func (n NamedTask[A, R]) with(options []Option) []Option {
 	if n.Name == "" {
 		return []Option{func(o *callOptions) { o.err = errUnnamed }}
 	}
-	return append(slices.Clip(n.Options), options...)
+	return append(append(slices.Clip(n.Options), options...), func(o *callOptions) { o.named = true })
 }
 
 var errUnnamed = invalid("a NamedTask needs a Name")
 
 // Enqueue adds one task and returns its ID.
 func (n NamedTask[A, R]) Enqueue(ctx context.Context, c *Client, args A, options ...Option) (id string, err error) {
-	return c.Enqueue(ctx, n.queue(), Named[any]{n.Name, &args}, n.with(options)...)
+	outcome, err := n.Submit(ctx, c, args, options...)
+	return outcome.ID, err
+}
+
+// Submit is like Enqueue, but it also reports whether the task was deduplicated.
+func (n NamedTask[A, R]) Submit(ctx context.Context, c *Client, args A, options ...Option) (Enqueued, error) {
+	return c.enqueue(ctx, n.queue(), Named[any]{n.Name, &args}, n.with(options))
 }
 
 // EnqueueMany adds one task for each element of args, like the function EnqueueMany.

@@ -64,7 +64,7 @@ class Scope:
             await self.hold(task)
         if task.payload["do"] == "hang":
             await self.hang()
-        return common.end_attempt(task.payload)
+        return common.end_attempt(task)
 
 
 async def perform(scope, do, client=None, target=None, **options):
@@ -124,6 +124,9 @@ async def perform(scope, do, client=None, target=None, **options):
             if len(calls) == 1:
                 return [(await task.aenqueue(*calls[0])).id]
             return [job.id for job in await task.app.aenqueue_many(task.prepare(*each) for each in calls)]
+        case "job":
+            task = common.named(app_clients[client], options)
+            return common.format_job(await task.aenqueue(*common.parse_values(**options["arguments"])))
         case "result":
             return common.format_values(await common.named(app_clients[client], options).job(options["task"]).aresult())
         case "schedule":

@@ -58,7 +58,7 @@ class Scope:
             self.hold(task)
         if task.payload["do"] == "hang":
             self.finish.wait()
-        return common.end_attempt(task.payload)
+        return common.end_attempt(task)
 
 
 def perform(scope, do, client=None, target=None, **options):
@@ -116,6 +116,8 @@ def perform(scope, do, client=None, target=None, **options):
             if len(calls) == 1:
                 return [task.enqueue(*calls[0]).id]
             return [job.id for job in task.app.enqueue_many(task.prepare(*each) for each in calls)]
+        case "job":
+            return common.format_job(common.named(c, options).enqueue(*common.parse_values(**options["arguments"])))
         case "result":
             return common.format_values(common.named(c, options).job(options["task"]).result())
         case "schedule":

@@ -83,8 +83,16 @@ async def consume(work):
             pass
 
 
-def end_attempt(payload):
+class Unprintable(Exception):
+    def __str__(self):
+        return None
+
+
+def end_attempt(task):
+    payload = task.payload
     match payload["do"]:
+        case "unprintable":
+            raise Unprintable
         case "increment":
             return payload["number"] + 1
         case "fail":
@@ -183,7 +191,12 @@ def serving(id, settings, tasks, asynchronous):
 
 
 def named(client, options):
-    return declare(coordd.App(client), options["name"], options["queue"], False).options(headers=options.get("headers"))
+    given = {name: options[name] for name in options.keys() & {"headers", "key", "duplicate"}}
+    return declare(coordd.App(client), options["name"], options["queue"], False).options(**given)
+
+
+def format_job(job):
+    return {"id": job.id, "deduplicated": job.deduplicated, "replaced": job.replaced}
 
 
 def schedule(client, options):

@@ -78,6 +78,7 @@ class Scope {
     if (payload.do === "increment") return payload.number + 1n;
     if (payload.do === "hang") return this.finished;
     if (payload.do === "fail") throw new Error(payload.message);
+    if (payload.do === "unprintable") throw Object.assign(new Error(), { name: "Unprintable", message: Object.create(null) });
     if (payload.do === "permanent") throw new Permanent(payload.message);
     if (payload.do === "retry") throw new Retry("later", { after: payload.after * 1000 });
     if (payload.do === "release") throw new Release({ delay: payload.delay * 1000 });
@@ -179,10 +180,11 @@ const COMMANDS = {
     for (const { queue } of tasks) servers.set(queue, scope.id);
     return c.serve(tasks.map(sampleTask), { ...options, signal: scope.cancel.signal });
   },
-  async submit(_, c, { arguments: list, headers, ...task }) {
-    if (list.length === 1) return [await c.enqueue(sampleTask(task), sampleOf(list[0]), { headers })];
-    return c.enqueueMany(sampleTask(task), list.map(sampleOf), { headers });
+  async submit(_, c, { arguments: list, name, queue, ...options }) {
+    if (list.length === 1) return [await c.enqueue(sampleTask({ name, queue }), sampleOf(list[0]), options)];
+    return c.enqueueMany(sampleTask({ name, queue }), list.map(sampleOf), options);
   },
+  job: (_, c, { arguments: args, name, queue, ...options }) => c.submit(sampleTask({ name, queue }), sampleOf(args), options),
   result: (_, c, { task: id, ...task }) => c.result(sampleTask(task), id).then((got) => ({ ...got, count: String(got.count) })),
   schedule: (_, c, { schedule, every, arguments: args, ...task }) =>
     c.schedule(schedule, sampleTask(task), sampleOf(args), { every }),

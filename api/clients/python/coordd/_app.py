@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import GenericAlias
 from typing import Any, Generic, ParamSpec, TypeVar, overload
 
@@ -19,6 +19,7 @@ from ._codec import Codec
 from ._grants import Fence
 from ._hints import hints_of, signature_of
 from ._retry import Flow, T
+from ._task_keys import name_of
 from ._threads import raisable
 from ._time import Duration
 from ._wire import Json, to_json
@@ -44,6 +45,10 @@ class Job(Generic[R]):
 
     task: "NamedTask[..., R]"
     id: str
+    deduplicated: bool = field(default=False, compare=False)
+    """Whether a task with the same key existed. If so, `id` is the ID of that task."""
+    replaced: bool = field(default=False, compare=False)
+    """Whether this call has replaced that task, instead of being dropped."""
 
     def _flow(self, wait: Duration | None) -> Flow[Any]:
         return producer.result(self.task.app.client._nodes, self.task.queue, self.id, wait)
@@ -68,7 +73,9 @@ class Call(Generic[R]):
     payload: Json
 
     def _message(self) -> producer.Message:
-        return producer.message(self.task.queue, self.task._options | {"payload": self.payload})
+        message = producer.message(self.task.queue, self.task._options | {"payload": self.payload})
+        message.named = True
+        return message
 
 
 class NamedTask(Generic[P, R]):
@@ -124,7 +131,8 @@ class NamedTask(Generic[P, R]):
             yield producer.enqueue(self.app.client._nodes, message, key, fence)
 
     def _job(self, message: producer.Message) -> Job[R]:
-        return (self if message.queue == self.queue else self.options(queue=message.queue)).job(message.id)
+        task = self if message.queue == self.queue else self.options(queue=message.queue)
+        return Job(task, message.id, message.deduplicated, message.replaced)
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Job[R]:
         with self._enqueuing(message := self.prepare(*args, **kwargs)._message()) as flow:
@@ -221,7 +229,7 @@ class App:
 
     def _handle(self, task: Task, loop: asyncio.AbstractEventLoop) -> Any:
         """A task that cannot be decoded is retried, because a newer worker may understand it during a deployment."""
-        if not (isinstance(task.payload, dict) and isinstance(name := task.payload.get("task"), str)):
+        if (name := name_of(task.payload)) is None:
             raise Described('the payload is not of the form {"task": NAME, "args": {...}}')
         if name not in self.tasks:
             raise Described(f"unknown task {to_json(name)}")

@@ -95,6 +95,10 @@ class Task(_Bound, BaseTask[threading.Event]):
         """Stores a checkpoint, which the next attempt finds in data["progress"]."""
         self._client._run(flows.progress(self._client._nodes, self._tenure, value))
 
+    async def aprogress(self, value: Any) -> None:
+        """Like `progress`, for a named task that is a coroutine function. It does not block the event loop."""
+        await self._client._run_async(flows.progress(self._client._nodes, self._tenure, value))
+
 
 class _Holding(Generic[G]):
     """A grant that has yet to be acquired: by `with`, by `acquire`, or by calling a function that it decorates."""

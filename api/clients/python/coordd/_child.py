@@ -17,6 +17,7 @@ from typing import Any
 from ._app import App
 from ._grants import Tenure
 from ._signals import handling_stop
+from ._threads import printed
 from ._time import now
 from ._wire import to_json
 from ._worker import Described, describe, unstorable
@@ -56,10 +57,10 @@ def reaction_time(tenure: Tenure) -> float:
 def _portable(error: BaseException) -> Exception:
     """The application's own exceptions may not survive pickling."""
     if isinstance(error, Retry):
-        return Retry(str(error), after=error.after)
+        return Retry(printed(error), after=error.after)
     if isinstance(error, Release):
         return Release(delay=error.delay)
-    portable = Permanent(str(error)) if isinstance(error, Permanent) else Described(*describe(error))
+    portable = Permanent(printed(error)) if isinstance(error, Permanent) else Described(*describe(error))
     portable.add_note("In the child process:\n" + "".join(traceback.format_exception(error)).rstrip())
     return portable
 

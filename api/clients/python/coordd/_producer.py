@@ -4,12 +4,13 @@ import asyncio
 import math
 import random
 import weakref
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
 from . import _flows as flows
+from . import _task_keys as task_keys
 from ._grants import BaseTask, Fence
 from ._pin import Pin
 from ._retry import Flow, Nodes
@@ -32,6 +33,9 @@ class Message:
     headers: dict[str, str]
     options: Json
     id: str = ""
+    deduplicated: bool = False
+    replaced: bool = False
+    named: bool = False  # It is a call of a named task.
 
 
 class Middleware:
@@ -74,8 +78,33 @@ def _fields(each: Message) -> Json:
     return each.options | {"payload": each.payload, "headers": each.headers or None}
 
 
+def _replaces(each: Message) -> bool:
+    return each.options.get("duplicate") == "replace"
+
+
+def _keyed(messages: Iterable[Message]) -> list[task_keys.Keyed]:
+    return [task_keys.Keyed(name, key, each.id) for each in messages
+            if each.named and (key := each.options.get("key")) and (name := task_keys.name_of(each.payload))]
+
+
+def _before_sending(nodes: Nodes, messages: Sequence[Message]) -> Flow[None]:
+    if replacing := _keyed(filter(_replaces, messages)):
+        yield from task_keys.check_replacements(nodes, messages[0].queue, _keyed(messages), replacing)
+
+
+def _after_sending(nodes: Nodes, messages: Sequence[Message], responses: Sequence[Json]) -> Flow[None]:
+    for each, response in zip(messages, responses, strict=True):
+        each.id, each.deduplicated = response["id"], bool(response.get("deduplicated"))
+        # A cluster of 0.10.0 does not report a replacement.
+        each.replaced = each.deduplicated and response.get("replaced", _replaces(each) and response["state"] != "claimed")
+    if dropped := _keyed(each for each in messages if each.deduplicated and not each.replaced):
+        yield from task_keys.check_holders(nodes, messages[0].queue, dropped)
+
+
 def enqueue(nodes: Nodes, each: Message, key: str | None, fence: Fence) -> Flow[None]:
-    each.id = (yield from flows.call(nodes, "queue.enqueue", _fields(each) | {"queue": each.queue}, None, key, fence))["id"]
+    yield from _before_sending(nodes, [each])
+    response = yield from flows.call(nodes, "queue.enqueue", _fields(each) | {"queue": each.queue}, None, key, fence)
+    yield from _after_sending(nodes, [each], [response])
 
 
 class _Group(asyncio.Lock):
@@ -120,15 +149,17 @@ def enqueue_many(nodes: Nodes, messages: Sequence[Message], key: str | None, fen
         return items[position]
 
     def send(start: int, end: int, key: str | None) -> Flow[None]:
+        response = None
         try:
+            yield from _before_sending(nodes, messages[start:end])
             response = yield from flows.call(nodes, "queue.enqueue", {"queue": messages[start].queue}, None, key, fence,
                                              items=[item(position, start) for position in range(start, end)])
-            for each, task in zip(messages[start:end], response["tasks"], strict=True):
-                each.id = task["id"]
-            return
+            return (yield from _after_sending(nodes, messages[start:end], response["tasks"]))
         except Error as error:
             if not (isinstance(error, Refused) and error.code == "body_too_large" and end - start > 1):
-                if start:
+                if response:
+                    error.add_note(f"The first {end} of {len(messages)} tasks were enqueued, except for the duplicates.")
+                elif start:
                     error.add_note(f"The first {start} of {len(messages)} tasks were enqueued.")
                 raise
         yield from send(start, middle := (start + end) // 2, key and f"{key}-a")

@@ -237,11 +237,19 @@ class LoopEvent(Polled, asyncio.Event):
             self._awaited.clear()
 
 
+def printed(error: BaseException, convert: Callable[[BaseException], str] = str) -> str:
+    """The methods that print an application's exception can fail themselves."""
+    try:
+        return convert(error)
+    except Exception:
+        return "<the exception cannot be printed>"
+
+
 def raisable(error: BaseException) -> Exception:
     """A coroutine cannot raise StopIteration, and SystemExit would end its event loop."""
     if isinstance(error, Exception) and not isinstance(error, StopIteration):
         return error
-    return RuntimeError(f"the handler raised {error!r}")
+    return RuntimeError(f"the handler raised {printed(error, repr)}")
 
 
 def _settle(future: "asyncio.Future[Any]", outcome: object) -> None:

@@ -30,6 +30,8 @@ json_string: Callable[[str], str] = vars(json.encoder)["encode_basestring"]
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False).encode
 STREAMS = {name: ("GET", path, False, "", False, 0, dict[str, Any]())
            for name, path in (("watch", "/v1/watch"), ("group.discover", "/v1/discover"))}
+BATCH = "a batch"
+UNLISTED = STREAMS | {BATCH: ("POST", "/v1/batch", True, "", False, 0, {"requests": "operation"})}
 
 
 def from_bytes_field(value: Any) -> bytes:
@@ -93,7 +95,7 @@ class Request:
     def __init__(self, operation: str, arguments: Mapping[str, Any], *, key: str | None = None, fence: str | None = None,
                  repeatable: bool = False, items: list[bytes] | None = None, pin: Pin | None = None) -> None:
         """A `repeatable` write, such as a release, is harmless to execute twice and gets no key. `items` form an array body."""
-        row = OPERATIONS.get(operation) or STREAMS.get(operation)
+        row = OPERATIONS.get(operation) or UNLISTED.get(operation)
         if not row or not row[0]:
             raise ValueError(f"{operation!r} is not an operation that can be called")
         self.method, self._path, keyed, self._raw_body, self.returns_text, default_wait_ms, self._conversions = row

@@ -254,6 +254,15 @@ export interface OutgoingTask {
   options: Omit<TaskOptions, "headers">;
 }
 
+/** The outcome of `submit`. */
+export interface Enqueued {
+  readonly id: string;
+  /** A task with the same key existed, and `id` is its ID. */
+  readonly deduplicated: boolean;
+  /** The call has replaced that task, instead of being dropped. */
+  readonly replaced: boolean;
+}
+
 export interface Middleware {
   /** `next` enqueues the task and returns its ID. */
   enqueue?(task: OutgoingTask, next: () => Promise<string>): Promise<string>;

@@ -151,7 +151,12 @@ export class Coordd implements AsyncDisposable {
   enqueue<T extends NamedTask>(task: T, args: ArgsOf<T>, options?: api.EnqueueOptions): Promise<string>;
   enqueue(queue: string, payload?: unknown, options?: api.EnqueueOptions): Promise<string>;
   async enqueue(target: Target, value?: unknown, options: api.EnqueueOptions = {}): Promise<string> {
-    return this.#producer.enqueue(target, value, options);
+    return (await this.#producer.submit(target, value, options)).id;
+  }
+
+  /** Like `enqueue`, but it also reports whether the task was deduplicated. */
+  submit<T extends string | NamedTask>(target: T, args: ArgsOf<T>, options: api.EnqueueOptions = {}): Promise<api.Enqueued> {
+    return this.#producer.submit(target, args, options);
   }
 
   /** Adds a task for each item, in order and in batches, and returns their IDs. After an error, earlier batches stay enqueued. */

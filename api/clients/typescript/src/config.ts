@@ -43,9 +43,20 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || types.isNativeError(value);
 }
 
+/** Converting what an application has thrown to a string can throw, too. */
+export function printed(print: () => string): string {
+  try {
+    return print();
+  } catch {
+    return "an error that cannot be printed";
+  }
+}
+
 export function messageOf(error: unknown): string {
-  if (error instanceof AggregateError && !error.message) return error.errors.map(messageOf).join(", ");
-  return isError(error) ? error.message : String(error);
+  return printed(() => {
+    if (error instanceof AggregateError && !error.message) return error.errors.map(messageOf).join(", ");
+    return String(isError(error) ? error.message : error);
+  });
 }
 
 function parseEndpoint(url: string): Endpoint {

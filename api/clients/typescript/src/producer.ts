@@ -14,6 +14,7 @@ import { Pin } from "./pin.js";
 import { ENQUEUE_BATCH, Request, snakeCase, type Fields } from "./request.js";
 import { Sequences } from "./sequence.js";
 import { either } from "./signals.js";
+import { TaskKeys, wasReplaced } from "./task_keys.js";
 import { now, waitOf } from "./time.js";
 import type { Task, TaskEnqueued } from "./types.js";
 
@@ -132,24 +133,40 @@ export class Producer {
 
   constructor(private readonly keeper: Keeper, private readonly call: Call) {}
 
-  enqueue(target: Target, value: unknown, { signal, fence, idempotencyKey, ...options }: api.EnqueueOptions): Promise<string> {
-    const task = outgoing(target, value, options);
-    return aroundEnqueue(this.keeper.nodes.config.middleware, task, async () => {
+  async submit(target: Target, value: unknown, options: api.EnqueueOptions): Promise<api.Enqueued> {
+    const { signal, fence, idempotencyKey, ...settings } = options;
+    const task = outgoing(target, value, settings);
+    const outcome = { id: "", deduplicated: false, replaced: false };
+    outcome.id = await aroundEnqueue(this.keeper.nodes.config.middleware, task, async () => {
       const args = Object.assign(fieldsOf(task), { queue: task.queue });
-      const send = () => this.call<TaskEnqueued>("queue.enqueue", args, { signal, fence, idempotencyKey });
-      if (!args.group) return (await send()).id;
-      args.payload &&= parseExactly(stringify(args.payload)); // The caller may change the payload while it waits.
-      return (await this.#groups.run(`${task.queue}\n${args.group}`, signal, send)).id;
+      const send = () => this.#guard(target, [args], signal, async () =>
+        [await this.call<TaskEnqueued>("queue.enqueue", args, { signal, fence, idempotencyKey })]);
+      // The caller may change the payload while it waits.
+      if (args.group || args.duplicate) args.payload &&= parseExactly(stringify(args.payload));
+      const responses = await (args.group ? this.#groups.run(`${task.queue}\n${args.group}`, signal, send) : send());
+      const [response] = responses as [TaskEnqueued];
+      outcome.deduplicated = response.deduplicated;
+      outcome.replaced = wasReplaced(args, response);
+      return response.id;
     });
+    return outcome;
+  }
+
+  #guard(
+    target: Target, tasks: Fields[], signal: AbortSignal | undefined, send: () => Promise<TaskEnqueued[]>,
+  ): Promise<TaskEnqueued[]> {
+    if (typeof target === "string" || !tasks.some(({ key }) => key)) return send();
+    const call = <T>(operation: string, args: object) => this.call<T>(operation, args, { signal });
+    return new TaskKeys(target.queue, this.keeper.nodes.warnings, call).guard(tasks, send);
   }
 
   async enqueueMany<T>(target: Target, values: Iterable<T>, options: api.EnqueueManyOptions<T>): Promise<string[]> {
     const { signal, fence, idempotencyKey: key, each, ...shared } = options;
     const queue = queueOf(target);
-    const batches = new Batches(async (tasks, part) => {
+    const batches = new Batches((tasks, part) => this.#guard(target, tasks, signal, async () => {
       const write = { signal, fence, idempotencyKey: key && `${key}-${part}` };
       return (await this.call<{ tasks: TaskEnqueued[] }>(ENQUEUE_BATCH, { queue, tasks }, write)).tasks;
-    });
+    }));
     const ids: Promise<string>[] = [];
     for (const value of values) {
       // The next task starts when this one has passed the middleware, which keeps the tasks in order.

@@ -1,7 +1,7 @@
 // Turns what a handler has thrown into the `error` of its task. This module does no I/O.
 
 import { inspect } from "node:util";
-import { isError } from "./config.js";
+import { isError, printed } from "./config.js";
 import { Permanent, Retry } from "./errors.js";
 
 const ERROR_BYTES = 16_384;
@@ -14,7 +14,8 @@ export function truncate(text: string, bytes: number): string {
 }
 
 function summaryOf(error: unknown): string {
-  return isError(error) ? Error.prototype.toString.call(error) : typeof error === "string" ? error : inspect(error);
+  if (typeof error === "string") return error;
+  return printed(() => (isError(error) ? Error.prototype.toString.call(error) : inspect(error)));
 }
 
 /** Unlike `inspect`, this omits the properties of an error, in which HTTP clients keep their credentials. */
@@ -29,6 +30,7 @@ function framesOf(error: unknown, depth = 0): string {
 export function describe(error: unknown): string {
   const summary = summaryOf(error);
   const deliberate = error instanceof Permanent || error instanceof Retry;
-  const frames = deliberate ? "" : truncate(framesOf(error), Math.max(ERROR_BYTES / 2, ERROR_BYTES - Buffer.byteLength(summary)));
+  const trace = deliberate ? "" : printed(() => framesOf(error));
+  const frames = truncate(trace, Math.max(ERROR_BYTES / 2, ERROR_BYTES - Buffer.byteLength(summary)));
   return truncate(summary, ERROR_BYTES - Buffer.byteLength(frames)) + frames;
 }

@@ -41,7 +41,7 @@ type command struct {
 	TokenFile                                    string `json:"token_file"`
 	IdempotencyKey                               string `json:"idempotency_key"`
 	OnConflict                                   string `json:"on_conflict"`
-	Tag, Version                                 string
+	Tag, Version, Duplicate                      string
 	URLs, Names                                  []string
 	Mode                                         coordd.Mode
 	TTL, Timeout, Seconds                        seconds
@@ -176,6 +176,8 @@ func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, 
 		<-c.finished.Done()
 	case p.Do == "fail":
 		return nil, errors.New(p.Message)
+	case p.Do == "unprintable":
+		return nil, (*os.PathError)(nil)
 	case p.Do == "permanent":
 		return nil, coordd.Permanent(errors.New(p.Message))
 	case p.Do == "retry":

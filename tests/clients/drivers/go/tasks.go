@@ -101,6 +101,11 @@ func (c *command) burst(client *coordd.Client) (int, error) {
 
 func (c *command) useTasks(client *coordd.Client) (any, error) {
 	named := namedTask{Name: c.Name, Queue: c.Queue}
+	for name, value := range map[string]string{"key": c.Key, "duplicate": c.Duplicate} {
+		if value != "" {
+			named.Options = append(named.Options, coordd.WithArgument(name, value))
+		}
+	}
 	switch c.Do {
 	case "burst":
 		return c.burst(client)
@@ -120,6 +125,9 @@ func (c *command) useTasks(client *coordd.Client) (any, error) {
 		}
 		id, err := named.Enqueue(c.ctx, client, samples[0], c.options()...)
 		return []string{id}, err
+	case "job":
+		job, err := named.Submit(c.ctx, client, sample(decode[quotedSample](c.Arguments)))
+		return fields{"id": job.ID, "deduplicated": job.Deduplicated, "replaced": job.Replaced}, err
 	case "result":
 		result, err := named.Result(c.ctx, client, c.Task)
 		return quotedSample(result), err

@@ -261,6 +261,7 @@ final class Driver {
             case "burst" -> burst(options);
             case "submit" -> submit(Stream.of(arguments.as(Written[].class)).map(Written::parse).toList(), options);
             case "schedule" -> named(command).schedule(client, text("schedule"), arguments.as(Written.class).parse(), options);
+            case "job" -> named(command).submit(client, arguments.as(Written.class).parse());
             case "result" -> result();
             default -> throw new IllegalStateException("unknown command " + text("do"));
         };
@@ -466,6 +467,12 @@ final class Driver {
             case "hold" -> hold(task.claim());
             case "hang" -> finished.join();
             case "fail" -> throw new IOException(payload.get("message").as(String.class));
+            case "unprintable" -> throw new IllegalStateException() {
+                @Override
+                public String getMessage() {
+                    throw new UnsupportedOperationException();
+                }
+            };
             case "permanent" -> throw AttemptException.permanent(payload.get("message").as(String.class));
             case "retry" -> throw AttemptException.retry("later", seconds(payload.get("after")));
             case "release" -> throw AttemptException.release(seconds(payload.get("delay")));
@@ -483,7 +490,9 @@ final class Driver {
     }
 
     private static NamedTask<Values, Values> named(Json task) {
-        return NamedTask.of(task.get("name").as(String.class), Values.class, Values.class)
+        Option[] defaults = Stream.of("key", "duplicate").filter(name -> !task.get(name).isNull())
+                .map(name -> Option.argument(name, task.get(name).as(String.class))).toArray(Option[]::new);
+        return NamedTask.of(task.get("name").as(String.class), Values.class, Values.class, defaults)
                 .inQueue(task.get("queue").as(String.class));
     }
 

@@ -12,6 +12,8 @@ final class Call {
     String fence;
     Grant grant;
     long timeout;
+    /** The call enqueues a named task. */
+    boolean named;
 
     private final Transport transport;
     private Pin pin;
@@ -28,6 +30,10 @@ final class Call {
     Call pinned(Pin more) {
         pin = pin == null ? more : Pin.joint(Stream.of(pin, more));
         return this;
+    }
+
+    boolean replaces() {
+        return "replace".equals(arguments.get("duplicate"));
     }
 
     Map<String, String> copyHeaders() {

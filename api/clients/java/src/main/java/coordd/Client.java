@@ -19,12 +19,12 @@ import java.util.stream.Stream;
  */
 public final class Client implements AutoCloseable {
     final Map<ThreadLock.Key, ThreadLock.Hold> threadHolds = new ConcurrentHashMap<>();
+    final Jobs jobs;
+    final Producer producer;
 
     private final Transport transport;
-    private final Jobs jobs;
     private final Keeper keeper;
     private final Keys keys;
-    private final Producer producer;
     private final List<Middleware> middleware;
 
     Client(Transport transport, List<Middleware> middleware) {
@@ -268,12 +268,12 @@ public final class Client implements AutoCloseable {
 
     /** Adds a task whose payload {@link Json#of} can convert, and returns its ID. */
     public String enqueue(String queue, Object payload, Option... options) throws InterruptedException {
-        return jobs.block(producer.enqueue(queue, payload, options));
+        return jobs.block(producer.enqueue(queue, payload, options)).id();
     }
 
     /** The asynchronous form of {@link #enqueue}. Up to 64 pending calls for one task group keep their order. */
     public CompletableFuture<String> enqueueAsync(String queue, Object payload, Option... options) {
-        return jobs.start(producer.enqueueInOrder(queue, payload, options));
+        return jobs.start(producer.enqueueInOrder(queue, payload, options).map(Enqueued::id));
     }
 
     /**

@@ -66,6 +66,16 @@ public final class NamedTask<A, R> {
         return client.enqueueAsync(queue, payload(arguments), with(options));
     }
 
+    /** Like {@link #enqueue}, but it also reports whether the task was deduplicated. */
+    public Enqueued submit(Client client, A arguments, Option... options) throws InterruptedException {
+        return client.jobs.block(client.producer.enqueue(queue, payload(arguments), with(options)));
+    }
+
+    /** The asynchronous form of {@link #submit}. */
+    public CompletableFuture<Enqueued> submitAsync(Client client, A arguments, Option... options) {
+        return client.jobs.start(client.producer.enqueueInOrder(queue, payload(arguments), with(options)));
+    }
+
     /** Adds one task for each element, like {@link Client#enqueueMany}. */
     public List<String> enqueueMany(Client client, List<A> arguments, Option... options) throws InterruptedException {
         return client.enqueueMany(queue, arguments.stream().map(this::payload).toList(), with(options));
@@ -124,7 +134,7 @@ public final class NamedTask<A, R> {
     }
 
     private Option[] with(Option... options) {
-        return Stream.concat(Stream.of(defaults), Stream.of(options)).toArray(Option[]::new);
+        return Stream.of(defaults, options, new Option[] {Option.NAMED}).flatMap(Stream::of).toArray(Option[]::new);
     }
 
     /** A task that this worker cannot decode is retried, because another worker may understand it. */

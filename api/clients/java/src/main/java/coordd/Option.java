@@ -7,6 +7,8 @@ import java.util.function.Consumer;
 
 /** Modifies one request. */
 public final class Option {
+    static final Option NAMED = new Option(call -> call.named = true);
+
     final Consumer<Call> change;
 
     private Option(Consumer<Call> change) {

@@ -39,13 +39,19 @@ final class Producer {
         return task;
     }
 
-    Job<String> enqueue(String queue, Object payload, Option... options) {
+    Job<Enqueued> enqueue(String queue, Object payload, Option... options) {
         Call call = new Call(transport, Map.of("queue", queue), options);
-        return call.job("queue.enqueue", describe(call, queue, payload)).map(reply -> reply.complete().text("id"));
+        Map<String, Object> task = describe(call, queue, payload);
+        KeyGuard guard = new KeyGuard(transport, call, queue, (Json) task.get("payload"));
+        Job<Reply> request = call.job("queue.enqueue", task);
+        return stop -> {
+            guard.beforeSending(stop);
+            return guard.afterSending(stop, Enqueued.of(call, request.run(stop).complete()));
+        };
     }
 
-    Job<String> enqueueInOrder(String queue, Object payload, Option... options) {
-        Job<String> job = enqueue(queue, payload, options);
+    Job<Enqueued> enqueueInOrder(String queue, Object payload, Option... options) {
+        Job<Enqueued> job = enqueue(queue, payload, options);
         Object group = new Call(transport, Map.of("group", ""), options).arguments.get("group");
         return group.equals("") ? job : order.append(List.of(queue, group), job);
     }
@@ -59,7 +65,9 @@ final class Producer {
             try {
                 while (ids.size() < tasks.size()) {
                     call.key = key == null || ids.isEmpty() ? key : key + "#" + ids.size();
-                    send(stop, call, queue, nextBatch(tasks.subList(ids.size(), tasks.size())), ids);
+                    KeyGuard guard = new KeyGuard(transport, call, queue, tasks.get(ids.size()).get("payload"));
+                    guard.beforeSending(stop);
+                    send(stop, call, guard, queue, nextBatch(tasks.subList(ids.size(), tasks.size())), ids);
                 }
             } catch (CoorddException e) {
                 throw ids.isEmpty() ? e : new PartialEnqueueException(ids, e);
@@ -86,7 +94,7 @@ final class Producer {
     }
 
     /** Halves a request that is too large, and adds the IDs of the enqueued tasks to the list. */
-    private static void send(Signal stop, Call call, String queue, List<String> items, List<String> ids) {
+    private static void send(Signal stop, Call call, KeyGuard guard, String queue, List<String> items, List<String> ids) {
         try {
             String body = "[" + String.join(",", items) + "]";
             Reply reply = call.job("queue.enqueue_many", Map.of("queue", queue, "tasks", body)).run(stop);
@@ -95,6 +103,7 @@ final class Producer {
                 throw new CoorddException(
                         "the node reported " + tasks.size() + " of the " + items.size() + " tasks that were sent");
             }
+            guard.afterSending(stop, Enqueued.of(call, tasks.get(0)));
             tasks.forEach(task -> ids.add(task.text("id")));
         } catch (RefusedException e) {
             if (!e.hasCode("body_too_large") || items.size() == 1) {
@@ -102,9 +111,9 @@ final class Producer {
             }
             String key = call.key;
             call.key = key == null ? null : key + "-a";
-            send(stop, call, queue, items.subList(0, items.size() / 2), ids);
+            send(stop, call, guard, queue, items.subList(0, items.size() / 2), ids);
             call.key = key == null ? null : key + "-b";
-            send(stop, call, queue, items.subList(items.size() / 2, items.size()), ids);
+            send(stop, call, guard, queue, items.subList(items.size() / 2, items.size()), ids);
         }
     }
 

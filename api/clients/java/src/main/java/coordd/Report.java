@@ -43,7 +43,7 @@ final class Report {
             return size <= RESULT_BYTES ? new Report(tenure, true, size, Map.of("result", encoded))
                     : unstorable(tenure, "it has " + size + " bytes, and the limit is " + RESULT_BYTES);
         } catch (RuntimeException e) {
-            return unstorable(tenure, e.toString());
+            return unstorable(tenure, printable(e).toString());
         }
     }
 
@@ -65,6 +65,18 @@ final class Report {
             report.item.put("retry_after", choice.delay);
         }
         return report;
+    }
+
+    /** Returns a substitute if the methods that describe an application's exception fail themselves. */
+    static Throwable printable(Throwable failure) {
+        try {
+            trace(failure);
+            return failure;
+        } catch (RuntimeException | Error e) {
+            Throwable substitute = new RuntimeException("a " + failure.getClass().getName() + " that cannot be printed");
+            substitute.setStackTrace(failure.getStackTrace());
+            return substitute;
+        }
     }
 
     /** Gives the error the form that every cluster accepts, and returns whether that has changed it. */

@@ -266,7 +266,7 @@ final class Worker {
             claim.check();
             result = handler.handle(new Task<>(claim, task.data.get("payload")));
         } catch (Exception | Error e) {
-            failure = e;
+            failure = Report.printable(e);
         }
         Running.HANDLING.remove();
         boolean closedByHandler = !claim.markClosed();
