@@ -1,6 +1,7 @@
 """Celery workers that stop, die or lose their claims."""
 
 import collections
+import json
 import os
 import signal
 import time
@@ -21,6 +22,19 @@ from celery.worker.control import control_command
 @control_command()
 def disconnect(state):
     state.consumer.task_consumer.channel.deliveries.post_error(coordd.Error("on purpose"))
+"""
+FAULTS = {
+    "crash before sending": "before_task_publish.connect(lambda **_: os._exit(1), weak=False)",
+    "crash after sending": "after_task_publish.connect(lambda **_: os._exit(1), weak=False)",
+    "outage": "Publication.send = Mock(side_effect=coordd.Unavailable('on purpose'))",
+}
+FAULT_IMPORTS = """
+import os
+from unittest.mock import Mock
+
+import coordd
+from celery.signals import after_task_publish, before_task_publish
+from coordd.celery._publication import Publication
 """
 
 
@@ -225,6 +239,28 @@ def test_one_of_several_beats_is_active(site, node, scheduler):
     second.stop()
     until(lambda: sent(first) > before, "the first beat is active again", pause_s=0.1)
     assert stored("daily") == daily and bool(daily) == (not scheduler)
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_run_is_sent_once_although_its_beat_fails(site, node, fault):
+    def runs():
+        return json.loads(node.request("GET", "/v1/kv?prefix=celery/beat/daily")[2]["keys"][0]["value"])[1]
+
+    assert node.request("PUT", "/v1/kv/celery/beat/daily", ["2020-01-01 00:00:00+00:00", 3])[0] == 201
+    (site.directory / "fault.py").write_text(FAULT_IMPORTS + FAULTS[fault])
+    site.settings |= {"beat_scheduler": "coordd.celery.beat:Scheduler", "imports": ["fault"],
+                      "beat_schedule": {"daily": {"task": "clock", "schedule": 86400}}}
+    first = Program(site, "first", "beat", "-l", "INFO")
+    if fault == "outage":
+        first.logs("beat is on standby").kill()
+    else:
+        assert first.process.wait(WAIT) == 1
+    if leader := node.request("GET", "/v1/elections/celery.beat")[2]["leader"]:
+        node.request("DELETE", f"/v1/leases/{leader['lease']}")
+    del site.settings["imports"]
+    second = Program(site, "second", "beat", "-l", "INFO")
+    until(lambda: runs() == 4, "the run is recorded", pause_s=0.1)
+    assert queue(node).get("ready") == 1 and "Message Error" not in second.log.read_text()
 
 
 @pytest.mark.parametrize("reverse", [False, True])

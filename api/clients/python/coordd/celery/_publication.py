@@ -14,6 +14,7 @@ from . import _attachments as attachments
 from . import _large as large
 from . import _messages as messages
 from . import _revocations as revocations
+from . import _runs as runs
 from ._cluster import DURATION_MAX, Cluster
 from ._exchanges import MESSAGE_TTL, SUBSCRIBERS, Bindings, Exchange
 
@@ -31,7 +32,7 @@ def _delay(headers: Json) -> float | None:
 @dataclass
 class _Copy:
     payload: Json
-    idempotency_key: str | None = None  # Of a request that may have been executed.
+    idempotency_key: str | None = None  # Of a beat's run, or of a request that may have been executed.
     sent: bool = False
 
 
@@ -48,6 +49,7 @@ class Publication:
         self._celery_id, self._delay = messages.celery_id(message), _delay(message["headers"])
         self._revoked = revocations.revoked_by(message, exchange)
         self._copies: dict[str, _Copy] = {}
+        self._run, self._task_name = runs.current() if self._celery_id else None, message["headers"].get("task")
 
     def send(self) -> None:
         revocations.store(self._cluster, self._revoked)
@@ -56,7 +58,7 @@ class Publication:
             logging.getLogger("coordd").warning("task %r was discarded, because no queue is bound to its routing key %r",
                                                 self._celery_id, self._routing_key)
         for queue in queues:
-            copy = self._copies[queue] = self._copies.get(queue) or _Copy(self._fit(queue))
+            copy = self._copies[queue] = self._copies.get(queue) or _Copy(self._fit(queue), self._key_of_run(queue))
             if copy.sent:
                 continue
             try:
@@ -67,7 +69,13 @@ class Publication:
             except coordd.Unknown as error:
                 copy.idempotency_key = error.idempotency_key
                 raise
+            except coordd.Refused as error:  # An earlier beat has sent this run, in a message with a different ID.
+                if not (self._run and error.code == "idempotency_key_reused"):
+                    raise
             copy.sent = True
+
+    def _key_of_run(self, queue: str) -> str | None:
+        return self._run.idempotency_key(self._task_name, queue) if self._run else None
 
     def _fit(self, queue: str) -> Json:
         if self.size <= large.PLAIN_MAX:
@@ -82,7 +90,8 @@ class Publication:
     def _enqueue(self, queue: str, copy: _Copy) -> None:
         cluster, key = self._cluster, attachments.task_key(copy.payload) if "parts" in copy.payload else None
         task_id = cluster.enqueue(queue, copy.payload, priority=self._priority, delay=self._delay, key=key,
-                                  dedup=key and "off", idempotency_key=copy.idempotency_key)
+                                  dedup=key and "off", idempotency_key=copy.idempotency_key,
+                                  fence=self._run.term if self._run else None)
         try:
             if key:
                 cluster.apply([attachments.record(cluster, copy.payload, queue, task_id)])

@@ -13,6 +13,7 @@ from kombu.utils.imports import symbol_by_name
 
 import coordd
 
+from . import _runs as runs
 from ._broker import Transport
 from ._cluster import Cluster
 from ._deadlines import WHOLE_OUTAGE, within
@@ -21,6 +22,7 @@ __all__ = ["Scheduler"]
 log = logging.getLogger("coordd")
 CHECK_INTERVAL = 5.0
 SCHEDULERS = "celery.beat_schedulers"
+INTERRUPTIONS = (coordd.Lost, coordd.Unavailable, coordd.Unknown)
 
 
 class _StoredScheduler(beat.Scheduler):
@@ -28,6 +30,7 @@ class _StoredScheduler(beat.Scheduler):
 
     def __init__(self, app: Celery, cluster: Cluster, term: coordd.Term, **options: Any) -> None:
         self._cluster, self._term = cluster, term
+        self._interruption: BaseException | None = None
         super().__init__(app, **options)
 
     def setup_schedule(self) -> None:
@@ -49,11 +52,25 @@ class _StoredScheduler(beat.Scheduler):
     def _save(self, entry: beat.ScheduleEntry) -> None:
         self._cluster.put(self._key(entry), json.dumps([str(entry.last_run_at), entry.total_run_count]), fence=self._term)
 
-    def reserve(self, entry: beat.ScheduleEntry) -> Any:
-        """Celery calls this before it sends the task. The fence stops a beat that has been replaced."""
-        following = super().reserve(entry)
+    def apply_entry(self, entry: beat.ScheduleEntry, producer: Any = None) -> None:
+        """Records the run after it has been sent. If this beat ends in between, the next one sends it with the same keys."""
+        identity = json.dumps([self._key(entry), entry.total_run_count, entry.last_run_at and entry.last_run_at.timestamp()])
+        with runs.sending(runs.Run(identity, self._term)):
+            super().apply_entry(entry, producer)
+        if self._interruption:
+            raise self._interruption
         self._save(self.schedule[str(entry.name)])
-        return following
+
+    def apply_async(self, *arguments: Any, **options: Any) -> Any:
+        """Celery wraps the errors of a run and only logs them. A run that an outage has interrupted must not be recorded."""
+        try:
+            return super().apply_async(*arguments, **options)
+        except Exception as error:
+            cause: BaseException | None = error
+            while cause and not isinstance(cause, INTERRUPTIONS):
+                cause = cause.__context__
+            self._interruption = cause
+            raise
 
 
 class Scheduler(beat.Scheduler):
@@ -90,7 +107,7 @@ class Scheduler(beat.Scheduler):
                 return min(self._active.tick() or 0, CHECK_INTERVAL)
         except coordd.Held:
             return 0
-        except (coordd.Lost, coordd.Unavailable, coordd.Unknown) as error:
+        except INTERRUPTIONS as error:
             log.warning("beat is on standby: %s", error)
             self.close()
             return 1
