@@ -64,7 +64,9 @@ func (w *worker) start(task *RawTask) {
 			stopWatching()
 			w.conclude(g, result, err)
 		}()
-		if g.Check() == nil {
+		if failure := w.client.fetchInputs(g.ctx, task); failure != nil {
+			err = failure
+		} else if g.Check() == nil {
 			result, err = w.handle(g.ctx, task)
 			if err != nil { // The methods of an error can panic, as those of a nil pointer do. Here, that is recovered.
 				errors.As(err, new(*ending))

@@ -34,6 +34,9 @@ func Result[R any](ctx context.Context, c *Client, queue, id string) (result R, 
 		}
 		switch task.State {
 		case "done":
+			if task.ResultTruncated {
+				return result, fmt.Errorf("coordd: task %s/%s is done, but its result is truncated; queue.get_task returns the stored part", queue, id)
+			}
 			if err := decodeExactly(task.Result, &result); err != nil {
 				return result, fmt.Errorf("coordd: the result of task %s/%s cannot be decoded: %w", queue, id, err)
 			}

@@ -91,6 +91,8 @@ class Unprintable(Exception):
 def end_attempt(task):
     payload = task.payload
     match payload["do"]:
+        case "inputs":
+            return [each["result"] and each["result"][0] for each in task.data["inputs"]]
         case "unprintable":
             raise Unprintable
         case "increment":

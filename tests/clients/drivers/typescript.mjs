@@ -76,6 +76,7 @@ class Scope {
     if (payload.depth) return JSON.parse("[".repeat(payload.depth) + "]".repeat(payload.depth));
     if (payload.do === "hold") return this.hold(task);
     if (payload.do === "increment") return payload.number + 1n;
+    if (payload.do === "inputs") return task.data.inputs.map(({ result }) => result?.[0]);
     if (payload.do === "hang") return this.finished;
     if (payload.do === "fail") throw new Error(payload.message);
     if (payload.do === "unprintable") throw Object.assign(new Error(), { name: "Unprintable", message: Object.create(null) });

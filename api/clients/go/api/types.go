@@ -2266,9 +2266,12 @@ type QueueClaimArgs struct {
 }
 
 type TaskInput struct {
-	ID     string          `json:"id"`
-	State  string          `json:"state"`
-	Result json.RawMessage `json:"result"`
+	ID              string          `json:"id"`
+	State           string          `json:"state"`
+	Result          json.RawMessage `json:"result"`
+	ResultOmitted   bool            `json:"result_omitted"`
+	ResultTruncated bool            `json:"result_truncated"`
+	Queue           string          `json:"queue"`
 }
 
 type ClaimedTask struct {
@@ -2317,10 +2320,11 @@ type QueueClaimAnyArgs struct {
 }
 
 type QueueCompleteArgs struct {
-	Queue  string `json:"queue"`
-	ID     string `json:"id"`
-	Token  int64  `json:"token"`
-	Result any    `json:"result,omitempty"`
+	Queue           string `json:"queue"`
+	ID              string `json:"id"`
+	Token           int64  `json:"token"`
+	Result          any    `json:"result,omitempty"`
+	ResultTruncated *bool  `json:"result_truncated,omitempty"`
 }
 
 type QueueDeleteArgs struct {
@@ -2577,6 +2581,7 @@ type Task struct {
 	By              string            `json:"by"`
 	Headers         map[string]string `json:"headers,omitempty"`
 	NextGrantInMs   *int64            `json:"next_grant_in_ms"`
+	ResultTruncated bool              `json:"result_truncated"`
 	Warning         string            `json:"warning,omitempty"`
 }
 
@@ -2710,9 +2715,10 @@ type QueueWorkers struct {
 }
 
 type QueueNextArgsDoneItem struct {
-	ID     string `json:"id"`
-	Token  int64  `json:"token"`
-	Result any    `json:"result,omitempty"`
+	ID              string `json:"id"`
+	Token           int64  `json:"token"`
+	Result          any    `json:"result,omitempty"`
+	ResultTruncated *bool  `json:"result_truncated,omitempty"`
 }
 
 type QueueNextArgsFailedItem struct {

@@ -189,6 +189,8 @@ def result(nodes: Nodes, queue: str, id: str, wait: Duration | None) -> Flow[Any
             left = 0 if polling or first else min(max(end - now(), 0), flows.WAIT_MAX)
             task = yield from flows.call(nodes, "queue.get_task", {"queue": queue, "id": id, "wait": left or None}, pin=pin)
             first = False
+            if task and task.get("result_truncated"):
+                raise Error(f"task {queue}/{id} is done, but its result is truncated; queue.get_task returns the stored part")
             if task and task["state"] == "done":
                 return task["result"]
             if task and task["state"] in ("dead", "cancelled", "expired"):
@@ -200,8 +202,8 @@ def result(nodes: Nodes, queue: str, id: str, wait: Duration | None) -> Flow[Any
         raise Closed
     except Refused as error:
         if error.code == "task_not_found":
-            error.problem["detail"] = (f"task {queue}/{id} does not exist; a queue deletes a finished task after retain_done, "
-                                       "or earlier if it has more than retain_max of them")
+            error.problem["detail"] = (f"task {queue}/{id} does not exist; the queue's retain_done and retain_max limit "
+                                       "how long a finished task is kept")
         raise
     finally:
         nodes.result_waiters.discard(me)

@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import type * as api from "./api.js";
 import { halves } from "./batch.js";
-import { isTooLarge, Refused, TaskFailed } from "./errors.js";
+import { CoorddError, isTooLarge, Refused, TaskFailed } from "./errors.js";
 import { Gate } from "./gate.js";
 import { parseExactly, stringify } from "./json.js";
 import type { Keeper } from "./keeper.js";
@@ -209,6 +209,9 @@ export class Producer {
       do {
         const task = await this.#read(queue, id, until, signal, pin);
         until = end;
+        if (task?.result_truncated) {
+          throw new CoorddError(`task ${queue}/${id} is done, but its result is truncated; queue.get_task returns the stored part`);
+        }
         if (task?.state === "done") return typeof target === "string" ? task.result : target.parseResult(task.result);
         if (task && FAILED_STATES.includes(task.state ?? "")) throw new TaskFailed(task);
       } while (now() < end);

@@ -9,6 +9,7 @@ import { messageOf } from "./config.js";
 import { CLAIM_WAIT } from "./crowd.js";
 import { Permanent, Refused, Release, Retry, Unavailable, Unknown } from "./errors.js";
 import { TaskHandle } from "./grants.js";
+import { fetchInputs } from "./inputs.js";
 import { parseExactly, stringify } from "./json.js";
 import { responseLimit, type Keeper } from "./keeper.js";
 import { aroundHandler } from "./middleware.js";
@@ -302,7 +303,7 @@ class Worker<Payload> {
     };
     this.#handling.add(tenure);
     const task = new TaskHandle<Payload>(this.keeper, tenure);
-    this.#running.set(tenure, this.#attempt(task).then((outcome) => this.#finish(tenure, outcome)));
+    this.#running.set(tenure, this.#attempt(task, tenure.pin).then((outcome) => this.#finish(tenure, outcome)));
   }
 
   #checkHung(tenure: Tenure): void {
@@ -322,9 +323,11 @@ class Worker<Payload> {
     this.#wake();
   }
 
-  async #attempt(task: Task<Payload>): Promise<Outcome> {
+  async #attempt(task: Task<Payload>, pin: Pin): Promise<Outcome> {
     await undefined; // The handler may stop the worker, so all tasks of the claim must be registered first.
     try {
+      const omitted = task.data.inputs?.filter((input) => input.result_omitted);
+      if (omitted?.length) await fetchInputs(this.keeper.nodes, omitted, pin, task.signal);
       task.check();
       return { result: await this.setup.handler(task) };
     } catch (error) {

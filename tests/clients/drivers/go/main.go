@@ -172,6 +172,8 @@ func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, 
 		return nil, c.hold(ctx, task.Yield())
 	case p.Do == "increment":
 		return p.Number + 1, nil
+	case p.Do == "inputs":
+		return firstElements(task.Claim.Inputs), nil
 	case p.Do == "hang":
 		<-c.finished.Done()
 	case p.Do == "fail":
@@ -188,6 +190,13 @@ func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, 
 		return strings.Repeat("x", p.Size), nil
 	}
 	return task.Payload.Result, nil
+}
+
+func firstElements(inputs []api.TaskInput) (first []json.RawMessage) {
+	for _, input := range inputs {
+		first = append(first, append(decode[[]json.RawMessage](input.Result), nil)[0])
+	}
+	return first
 }
 
 func (c *command) lockMany(client *coordd.Client) error {

@@ -476,6 +476,10 @@ final class Driver {
             case "permanent" -> throw AttemptException.permanent(payload.get("message").as(String.class));
             case "retry" -> throw AttemptException.retry("later", seconds(payload.get("after")));
             case "release" -> throw AttemptException.release(seconds(payload.get("delay")));
+            case "inputs" -> {
+                return task.details().inputs().stream()
+                        .map(input -> input.result() == null ? null : input.result().elements().stream().findFirst()).toList();
+            }
             case "increment" -> {
                 return payload.get("number").as(long.class) + 1;
             }

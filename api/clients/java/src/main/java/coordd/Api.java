@@ -2803,7 +2803,12 @@ public final class Api {
     public record TaskInput(
             String id,
             String state,
-            Json result) {}
+            Json result,
+            @JsonName("result_omitted") boolean resultOmitted,
+            @JsonName("result_truncated") boolean resultTruncated,
+            String queue) {
+        public TaskInput(String id, String state, Json result) { this(id, state, result, false, false, null); }
+    }
 
     public record ClaimedTask(
             String id,
@@ -2863,6 +2868,7 @@ public final class Api {
         @Override public String operationName() { return "queue.complete"; }
         @Override public Class<TaskTold> resultType() { return TaskTold.class; }
         public QueueCompleteArgs result(Object result) { return with("result", Json.of(result)); }
+        public QueueCompleteArgs resultTruncated(boolean resultTruncated) { return with("result_truncated", resultTruncated); }
     }
 
     /** The operation {@code queue.delete}. */
@@ -3141,8 +3147,9 @@ public final class Api {
             String by,
             Map<String, String> headers,
             @JsonName("next_grant_in_ms") Duration nextGrantIn,
+            @JsonName("result_truncated") boolean resultTruncated,
             String warning) {
-        public Task(String id, String queue, String state, Json payload, long priority, String key, String group, long attempts, long failures, long losses, long releases, String worker, String error, String deadReason, boolean cancelRequested, String cancelReason, String enqueuedAt, String since, String notBefore, Long token, String lease, Duration expiresIn, Json result, Json progress, long maxAttempts, long maxLosses, List<String> after, long needs, String onDepFail, long dependants, String origin, String expires, String deadline, Duration timeout, List<QueueAttempt> history, long revision, String by, Map<String, String> headers, String warning) { this(id, queue, state, payload, priority, key, group, attempts, failures, losses, releases, worker, error, deadReason, cancelRequested, cancelReason, enqueuedAt, since, notBefore, token, lease, expiresIn, result, progress, maxAttempts, maxLosses, after, needs, onDepFail, dependants, origin, expires, deadline, timeout, history, revision, by, headers, null, warning); }
+        public Task(String id, String queue, String state, Json payload, long priority, String key, String group, long attempts, long failures, long losses, long releases, String worker, String error, String deadReason, boolean cancelRequested, String cancelReason, String enqueuedAt, String since, String notBefore, Long token, String lease, Duration expiresIn, Json result, Json progress, long maxAttempts, long maxLosses, List<String> after, long needs, String onDepFail, long dependants, String origin, String expires, String deadline, Duration timeout, List<QueueAttempt> history, long revision, String by, Map<String, String> headers, String warning) { this(id, queue, state, payload, priority, key, group, attempts, failures, losses, releases, worker, error, deadReason, cancelRequested, cancelReason, enqueuedAt, since, notBefore, token, lease, expiresIn, result, progress, maxAttempts, maxLosses, after, needs, onDepFail, dependants, origin, expires, deadline, timeout, history, revision, by, headers, null, false, warning); }
     }
 
     /** The operation {@code queue.list}. */
@@ -3288,6 +3295,7 @@ public final class Api {
     public static final class QueueNextArgsDoneItem extends Arguments<QueueNextArgsDoneItem> {
         private QueueNextArgsDoneItem() {}
         public QueueNextArgsDoneItem result(Object result) { return with("result", Json.of(result)); }
+        public QueueNextArgsDoneItem resultTruncated(boolean resultTruncated) { return with("result_truncated", resultTruncated); }
     }
 
     public static QueueNextArgsFailedItem queueNextFailedItem(String id, long token) { return new QueueNextArgsFailedItem().with("id", id).with("token", token); }

@@ -1,6 +1,9 @@
 package coordd;
 
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -76,6 +79,19 @@ final class Jobs {
             throw e;
         } finally {
             end();
+        }
+    }
+
+    /** Runs the jobs concurrently, and waits for all of them. It then throws the first error in the order of the list. */
+    <T> List<T> blockAll(List<Job<T>> jobs) throws InterruptedException {
+        List<CompletableFuture<T>> futures = jobs.stream().map(this::start).toList();
+        try {
+            CompletableFuture.allOf(futures.toArray(CompletableFuture<?>[]::new)).exceptionally(error -> null).get();
+            return futures.stream().map(CompletableFuture::join).toList();
+        } catch (ExecutionException | CompletionException e) {
+            throw e.getCause() instanceof RuntimeException cause ? cause : new CompletionException(e.getCause());
+        } finally {
+            futures.forEach(future -> future.cancel(false));
         }
     }
 

@@ -127,7 +127,10 @@ final class Producer {
             Json task = poll(stop, Api.queueGetTask(queue, id), waits, pin);
             hasRead.fire();
             String state = task.text("state");
-            if (state.equals("done")) {
+            if (task.flag("result_truncated")) {
+                throw new CoorddException("task " + queue + "/" + id
+                        + " is done, but its result is truncated; queue.get_task returns the stored part");
+            } else if (state.equals("done")) {
                 return Reply.convert(task.get("result"), type);
             } else if (List.of("dead", "cancelled", "expired").contains(state)) {
                 throw new TaskFailedException(queue + "/" + id, state, Stream.of("cancel_reason", "error", "dead_reason")

@@ -263,6 +263,7 @@ final class Worker {
         try {
             Running.HANDLING.set(stopping);
             claim.interruptOnLoss();
+            Inputs.fetch(keeper, task);
             claim.check();
             result = handler.handle(new Task<>(claim, task.data.get("payload")));
         } catch (Exception | Error e) {
