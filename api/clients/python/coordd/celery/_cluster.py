@@ -7,8 +7,9 @@ from typing import Any
 
 from celery.exceptions import ImproperlyConfigured
 
-from coordd import Client, Refused
+from coordd import Client, Refused, Term
 
+from .. import _flows as flows
 from .._sockets import Sockets
 from .._wire import Request
 from ._deadlines import WHOLE_OUTAGE, TimedNodes
@@ -17,7 +18,7 @@ Json = dict[str, Any]
 SCHEMES = ("coordd", "coordds")
 DEFAULT_PORT = 7400
 DURATION_MAX = 366 * 86400
-DELETE_BATCH = 1000
+TXN_OPERATIONS = 1000
 TLS_FILES = {"ca_certs": "ca", "certfile": "cert", "keyfile": "key"}
 
 
@@ -44,8 +45,12 @@ class Cluster(Client):
         return list(reply.value["results"])
 
     def delete_all(self, keys: Sequence[Any]) -> None:
-        for start in range(0, len(keys), DELETE_BATCH):
-            self.apply([{"op": "kv.delete", "key": key} for key in keys[start:start + DELETE_BATCH]])
+        for start in range(0, len(keys), TXN_OPERATIONS):
+            self.apply([{"op": "kv.delete", "key": key} for key in keys[start:start + TXN_OPERATIONS]])
+
+    def apply_fenced(self, operations: Sequence[Mapping[str, Any]], term: Term) -> None:
+        for start in range(0, len(operations), TXN_OPERATIONS):
+            self._run(flows.call(self._nodes, "txn", {"then": operations[start:start + TXN_OPERATIONS]}, fence=term, discard=True))
 
     def reserve(self, key: str, ttl: float) -> int | None:
         """Creates the key and returns its revision, unless it exists. A lock would need a further permission."""

@@ -37,20 +37,20 @@ class _StoredScheduler(beat.Scheduler):
         self.merge_inplace(self.app.conf.beat_schedule)
         self.install_default_entries(self.schedule)
         stored = {each.key: each.value for each in self._cluster.entries(self._cluster.key("beat", ""))}
+        changes = []
         for entry in self.schedule.values():
             if value := stored.pop(self._key(entry), None):
                 last_run, entry.total_run_count = json.loads(value)
                 entry.last_run_at = datetime.fromisoformat(last_run).astimezone(self.app.timezone)
             else:
-                self._save(entry)
-        for key in stored:
-            self._cluster.delete(key, fence=self._term)
+                changes.append(self._record(entry))
+        self._cluster.apply_fenced(changes + [{"op": "kv.delete", "key": key} for key in stored], self._term)
 
     def _key(self, entry: beat.ScheduleEntry) -> str:
         return self._cluster.key("beat", str(entry.name))
 
-    def _save(self, entry: beat.ScheduleEntry) -> None:
-        self._cluster.put(self._key(entry), json.dumps([str(entry.last_run_at), entry.total_run_count]), fence=self._term)
+    def _record(self, entry: beat.ScheduleEntry) -> dict[str, str]:
+        return {"op": "kv.put", "key": self._key(entry), "value": json.dumps([str(entry.last_run_at), entry.total_run_count])}
 
     def apply_entry(self, entry: beat.ScheduleEntry, producer: Any = None) -> None:
         """Records the run after it has been sent. If this beat ends in between, the next one sends it with the same keys."""
@@ -59,7 +59,7 @@ class _StoredScheduler(beat.Scheduler):
             super().apply_entry(entry, producer)
         if self._interruption:
             raise self._interruption
-        self._save(self.schedule[str(entry.name)])
+        self._cluster.apply_fenced([self._record(self.schedule[str(entry.name)])], self._term)
 
     def apply_async(self, *arguments: Any, **options: Any) -> Any:
         """Celery wraps the errors of a run and only logs them. A run that an outage has interrupted must not be recorded."""
