@@ -249,3 +249,31 @@ def test_a_schedule_enqueues_a_named_task(everyone):
         assert t.api("GET", "schedules/{}")["every_ms"] == 86_400_000
         serve(t)
         assert parsed(t.c.do("result", **named(t), task=t.api("POST", "schedules/{}/run")["id"])) == expected(t)
+
+
+def test_one_call_declares_many_schedules(everyone):
+    def declare(t, client, names):
+        return client.send("schedule", **named(t), names=names, every=86400, arguments=ARGS)
+
+    def stored(t):
+        return len(t.api("GET", "schedules?prefix={}.&limit=1000")["schedules"])
+
+    def the_calls_share_round_trips(t):
+        relay = t.relay(lambda _: 0.2)
+        declare(t, t.client([relay.url]), [f"{t.name}.{number}" for number in range(260)]).result()
+        assert stored(t) == 260 and len(relay.requests) < 65, t.name
+
+    def a_proxy_rejects_batches(t):
+        relay = t.relay(lambda request: response(403, "forbidden", headers="") if request.target == "/v1/batch" else PASS)
+        declare(t, t.client([relay.url]), [f"{t.name}.{number}" for number in range(10)]).result()
+        assert stored(t) == 10, t.name
+
+    def one_is_invalid(t):
+        assert "x" * 300 in declare(t, t.c, [f"{t.name}.a", "x" * 300, f"{t.name}.b"]).error("refused")["message"]
+        assert stored(t) == 2, t.name
+
+    def one_is_repeated(t):
+        declare(t, t.c, [f"{t.name}.a"] * 2).error("invalid")
+        assert stored(t) == 0, t.name
+
+    everyone(the_calls_share_round_trips, a_proxy_rejects_batches, one_is_invalid, one_is_repeated)

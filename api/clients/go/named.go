@@ -71,8 +71,39 @@ func Cron(pattern, timeZone string) Option {
 // Schedule creates or replaces a schedule that enqueues this task. The options must include Every or Cron.
 // Repeating the call does not move the next run, so every instance of a program can call it when it starts.
 func (n NamedTask[A, R]) Schedule(ctx context.Context, c *Client, schedule string, args A, options ...Option) error {
+	return c.call(ctx, "schedule.put", n.Scheduled(schedule, args, options...).options(), nil)
+}
+
+// A Schedule is an argument of ScheduleMany. NamedTask.Scheduled creates one.
+type Schedule struct {
+	name      string
+	arguments api.Args
+	given     []Option
+}
+
+func (s Schedule) options() callOptions { return optionsOf(s.arguments, s.given) }
+
+// Scheduled takes the arguments of Schedule, and returns them for ScheduleMany.
+func (n NamedTask[A, R]) Scheduled(schedule string, args A, options ...Option) Schedule {
 	arguments := api.Args{"schedule": schedule, "queue": n.queue(), "payload": document{Named[any]{n.Name, &args}}}
-	return c.Call(ctx, "schedule.put", arguments, nil, n.with(options)...)
+	return Schedule{schedule, arguments, n.with(options)}
+}
+
+// ScheduleMany creates or replaces schedules in few requests. If one fails, it returns that error after it has stored the others.
+func (c *Client) ScheduleMany(ctx context.Context, schedules ...Schedule) error {
+	declared := map[string]bool{}
+	for _, s := range schedules {
+		if declared[s.name] {
+			return invalid("the schedule %q is declared twice", s.name)
+		}
+		declared[s.name] = true
+	}
+	return concurrently(len(schedules), func(i int) error { // Concurrent calls share batches.
+		if err := c.call(ctx, "schedule.put", schedules[i].options(), nil); err != nil {
+			return fmt.Errorf("schedule %q: %w", schedules[i].name, err)
+		}
+		return nil
+	})
 }
 
 // A Handler is a named task with the function that runs it. NamedTask.Handler creates one.

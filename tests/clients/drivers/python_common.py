@@ -203,7 +203,11 @@ def format_job(job):
 
 def schedule(client, options):
     task = named(client, options)
-    task.app.schedule(options["schedule"], task.prepare(*parse_values(**options["arguments"])), every=options["every"])
+    call, every = task.prepare(*parse_values(**options["arguments"])), options["every"]
+    if "names" in options:
+        task.app.schedule_many({"name": name, "call": call, "every": every} for name in options["names"])
+    else:
+        task.app.schedule(options["schedule"], call, every=every)
 
 
 def picks(found, count):

@@ -187,8 +187,9 @@ const COMMANDS = {
   },
   job: (_, c, { arguments: args, name, queue, ...options }) => c.submit(sampleTask({ name, queue }), sampleOf(args), options),
   result: (_, c, { task: id, ...task }) => c.result(sampleTask(task), id).then((got) => ({ ...got, count: String(got.count) })),
-  schedule: (_, c, { schedule, every, arguments: args, ...task }) =>
-    c.schedule(schedule, sampleTask(task), sampleOf(args), { every }),
+  schedule: (_, c, { schedule, names, every, arguments: args, ...task }) => (names
+    ? c.scheduleMany(names.map((name) => ({ name, task: sampleTask(task), args: sampleOf(args), every })))
+    : c.schedule(schedule, sampleTask(task), sampleOf(args), { every })),
   call: (_, c, { operation, arguments: args, ...options }) => c.call(operation, args, options),
   finish: (_, target) => target.finish(),
   cancel: (_, target) => target.cancel.abort(),

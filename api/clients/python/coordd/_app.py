@@ -4,7 +4,8 @@ import asyncio
 import inspect
 import json
 import threading
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -18,12 +19,14 @@ from ._blocking import Client, Task
 from ._codec import Codec
 from ._grants import Fence
 from ._hints import hints_of, signature_of
+from ._many import call_many
 from ._retry import Flow, T
 from ._task_keys import name_of
 from ._threads import raisable
 from ._time import Duration
 from ._wire import Json, to_json
 from ._worker import Described, OnHung, Worker, unstorable
+from .errors import Refused
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -220,12 +223,29 @@ class App:
     def schedule(self, name: str, call: Call[Any], *, cron: str | None = None, every: Duration | None = None,
                  **options: Any) -> None:
         """Creates or replaces a schedule. `options` are the other arguments of schedule.put, such as time_zone."""
+        self.client._call("schedule.put", self._schedule_arguments(name, call, cron=cron, every=every, **options))
+
+    def schedule_many(self, schedules: Iterable[Mapping[str, Any]]) -> None:
+        """Creates or replaces schedules in few requests. Each has the arguments of `schedule`, including `name` and `call`.
+
+        If the cluster rejects one of them, this raises Refused after it has stored the others."""
+        calls = [self._schedule_arguments(**each) for each in schedules]
+        if repeated := [name for name, count in Counter(each["schedule"] for each in calls).items() if count > 1]:
+            raise ValueError(f"the schedule {repeated[0]!r} is declared twice")
+        for call, outcome in zip(calls, self.client._run(call_many(self.client._nodes, "schedule.put", calls))):
+            if isinstance(outcome, Refused):
+                outcome.problem["detail"] = f"schedule {to_json(call['schedule'])}: {outcome.problem.get('detail')}"
+                raise outcome
+
+    @staticmethod
+    def _schedule_arguments(name: str, call: Call[Any], cron: str | None = None, every: Duration | None = None,
+                            **options: Any) -> Json:
         task = call.task
         if unsupported := [each for each, value in task._options.items() if each not in SCHEDULE_OPTIONS and value is not None]:
             raise ValueError(f"a schedule cannot set {unsupported[0]}; schedule {task.name}.options({unsupported[0]}=None) "
                              "to use the queue's setting")
-        self.client._call("schedule.put", task._options | options | {
-            "schedule": name, "queue": task.queue, "payload": call.payload, "cron": cron, "every": every})
+        return task._options | options | {
+            "schedule": name, "queue": task.queue, "payload": call.payload, "cron": cron, "every": every}
 
     def _handle(self, task: Task, loop: asyncio.AbstractEventLoop) -> Any:
         """A task that cannot be decoded is retried, because a newer worker may understand it during a deployment."""

@@ -13,7 +13,7 @@ import { dispatcher, queuesOf, type NamedTask } from "./named.js";
 import { Nodes } from "./nodes.js";
 import { once } from "./once.js";
 import { isOtherCluster, Pin } from "./pin.js";
-import { Producer, type Target } from "./producer.js";
+import { Producer, type Scheduled, type Target } from "./producer.js";
 import { fromBytesField, Request, snakeCase } from "./request.js";
 import { SessionHandle } from "./session.js";
 import { causedBy, either } from "./signals.js";
@@ -174,6 +174,13 @@ export class Coordd implements AsyncDisposable {
   /** Creates or replaces a schedule that enqueues the task. Every process may call this when it starts. */
   schedule<T extends string | NamedTask>(name: string, target: T, args: ArgsOf<T>, options: api.ScheduleOptions): Promise<void> {
     return this.#producer.schedule(name, target, args, options);
+  }
+
+  /** Like `schedule` for each element, in few requests. If the cluster rejects one, this throws after it has stored the others. */
+  scheduleMany<T extends readonly Target[]>(
+    schedules: readonly [...{ [Index in keyof T]: Scheduled<T[Index], ArgsOf<T[Index]>> }],
+  ): Promise<void> {
+    return this.#producer.scheduleMany(schedules);
   }
 
   /** Runs the named tasks from all of their queues until `signal` is aborted. */

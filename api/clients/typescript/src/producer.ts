@@ -25,6 +25,7 @@ const RESULT_WAIT = 30_000;
 const FAILED_STATES = ["dead", "cancelled", "expired"];
 
 export type Target = string | NamedTask;
+export type Scheduled<T = Target, Args = unknown> = api.ScheduleOptions & { name: string; task: T; args: Args };
 type Call = <T>(operation: string, args: object, options: api.WriteOptions) => Promise<T>;
 
 interface Pending {
@@ -188,15 +189,33 @@ export class Producer {
     return Promise.all(ids);
   }
 
-  /** No middleware runs, because its headers would be repeated in every run. */
   async schedule(schedule: string, target: Target, value: unknown, options: api.ScheduleOptions): Promise<void> {
+    await this.#prepareSchedule(schedule, target, value, options)();
+  }
+
+  /** The calls are concurrent, so they share batches. */
+  async scheduleMany(schedules: readonly Scheduled[]): Promise<void> {
+    const calls = new Map<string, () => Promise<unknown>>();
+    for (const { name, task, args, ...options } of schedules) {
+      if (calls.has(name)) throw new TypeError(`the schedule ${JSON.stringify(name)} is declared twice`);
+      calls.set(name, this.#prepareSchedule(name, task, args, options));
+    }
+    const outcomes = [...calls].map(([name, call]) => call().catch((error) => {
+      if (!(error instanceof Refused)) throw error;
+      throw new Refused({ ...error.problem, detail: `schedule ${JSON.stringify(name)}: ${error.problem.detail}` });
+    }));
+    for (const outcome of await Promise.allSettled(outcomes)) if (outcome.status === "rejected") throw outcome.reason;
+  }
+
+  /** No middleware runs, because its headers would be repeated in every run. */
+  #prepareSchedule(schedule: string, target: Target, value: unknown, options: api.ScheduleOptions): () => Promise<unknown> {
     const { signal, fence, idempotencyKey, ...settings } = options;
     const task = outgoing(target, value, settings);
     const fields = fieldsOf(task);
     for (const name of ["max_losses", "dedup"]) {
       if (name in fields) throw new TypeError(`a schedule cannot set ${name}; set it on the queue instead of on the task`);
     }
-    await this.call("schedule.put", { ...fields, schedule, queue: task.queue }, { signal, fence, idempotencyKey });
+    return () => this.call("schedule.put", { ...fields, schedule, queue: task.queue }, { signal, fence, idempotencyKey });
   }
 
   async result(target: Target, id: string, options: api.ResultOptions): Promise<unknown> {

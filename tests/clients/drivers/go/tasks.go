@@ -132,7 +132,15 @@ func (c *command) useTasks(client *coordd.Client) (any, error) {
 		result, err := named.Result(c.ctx, client, c.Task)
 		return quotedSample(result), err
 	case "schedule":
-		return nil, named.Schedule(c.ctx, client, c.Schedule, sample(decode[quotedSample](c.Arguments)), coordd.Every(c.Every.duration()))
+		args, every := sample(decode[quotedSample](c.Arguments)), coordd.Every(c.Every.duration())
+		if c.Names == nil {
+			return nil, named.Schedule(c.ctx, client, c.Schedule, args, every)
+		}
+		var schedules []coordd.Schedule
+		for _, name := range c.Names {
+			schedules = append(schedules, named.Scheduled(name, args, every))
+		}
+		return nil, client.ScheduleMany(c.ctx, schedules...)
 	}
 	return nil, fmt.Errorf("unknown command %q", c.Do)
 }

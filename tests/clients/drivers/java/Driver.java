@@ -260,7 +260,7 @@ final class Driver {
             case "once" -> once();
             case "burst" -> burst(options);
             case "submit" -> submit(Stream.of(arguments.as(Written[].class)).map(Written::parse).toList(), options);
-            case "schedule" -> named(command).schedule(client, text("schedule"), arguments.as(Written.class).parse(), options);
+            case "schedule" -> schedule(arguments.as(Written.class).parse(), options);
             case "job" -> named(command).submit(client, arguments.as(Written.class).parse());
             case "result" -> result();
             default -> throw new IllegalStateException("unknown command " + text("do"));
@@ -518,6 +518,12 @@ final class Driver {
     private List<String> submit(List<Values> all, Option... options) throws InterruptedException {
         NamedTask<Values, Values> task = named(command);
         return all.size() == 1 ? List.of(task.enqueue(client, all.get(0), options)) : task.enqueueMany(client, all, options);
+    }
+
+    private Object schedule(Values values, Option... options) throws InterruptedException {
+        NamedTask<Values, Values> task = named(command);
+        return !has("names") ? task.schedule(client, text("schedule"), values, options) : client.scheduleMany(
+                Stream.of(command.get("names").as(String[].class)).map(name -> task.scheduled(name, values, options)).toList());
     }
 
     private Written result() throws InterruptedException {

@@ -1,6 +1,7 @@
 package coordd;
 
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -289,6 +290,28 @@ public final class Client implements AutoCloseable {
     /** The asynchronous form of {@link #enqueueMany}. */
     public CompletableFuture<List<String>> enqueueManyAsync(String queue, List<?> payloads, Option... options) {
         return jobs.start(producer.enqueueMany(queue, payloads, options));
+    }
+
+    /** Creates or replaces schedules in few requests. If one fails, this throws its error after it has stored the others. */
+    public List<Api.Schedule> scheduleMany(List<NamedTask.Scheduled> schedules) throws InterruptedException {
+        Map<String, Job<Api.Schedule>> calls = new LinkedHashMap<>();
+        for (NamedTask.Scheduled each : schedules) {
+            if (calls.put(each.name, scheduleJob(each)) != null) {
+                throw new IllegalArgumentException("the schedule " + Json.of(each.name) + " is declared twice");
+            }
+        }
+        return jobs.blockAll(List.copyOf(calls.values())); // Concurrent calls share batches.
+    }
+
+    private Job<Api.Schedule> scheduleJob(NamedTask.Scheduled schedule) {
+        Job<Api.Schedule> job = callJob(schedule.operation, schedule.options);
+        return stop -> {
+            try {
+                return job.run(stop);
+            } catch (RefusedException e) {
+                throw new RefusedException(e.status(), e.body(), " in the schedule " + Json.of(schedule.name));
+            }
+        };
     }
 
     /** Waits until a task has finished, and returns its result or throws {@link TaskFailedException}. */

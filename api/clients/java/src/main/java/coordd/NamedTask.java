@@ -35,6 +35,19 @@ public final class NamedTask<A, R> {
         }
     }
 
+    /** A schedule of a named task, for {@link Client#scheduleMany}. */
+    public static final class Scheduled {
+        final String name;
+        final Operation<Api.Schedule> operation;
+        final Option[] options;
+
+        private Scheduled(String name, Operation<Api.Schedule> operation, Option... options) {
+            this.name = name;
+            this.operation = operation;
+            this.options = options;
+        }
+    }
+
     private NamedTask(String name, String queue, Class<A> argumentType, Class<R> resultType, Option... defaults) {
         if (name.isEmpty() || queue.isEmpty()) {
             throw new IllegalArgumentException("the name and the queue of a task must not be empty");
@@ -101,12 +114,21 @@ public final class NamedTask<A, R> {
      * {@link Option#cron}. Repeating the call does not move the next run, so every instance can call it when it starts.
      */
     public Api.Schedule schedule(Client client, String schedule, A arguments, Option... options) throws InterruptedException {
-        return client.call(Api.schedulePut(schedule, queue).payload(payload(arguments)), with(options));
+        return client.call(schedulePut(schedule, arguments), with(options));
     }
 
     /** The asynchronous form of {@link #schedule}. */
     public CompletableFuture<Api.Schedule> scheduleAsync(Client client, String schedule, A arguments, Option... options) {
-        return client.callAsync(Api.schedulePut(schedule, queue).payload(payload(arguments)), with(options));
+        return client.callAsync(schedulePut(schedule, arguments), with(options));
+    }
+
+    /** Takes the arguments of {@link #schedule}, and returns them for {@link Client#scheduleMany}. */
+    public Scheduled scheduled(String schedule, A arguments, Option... options) {
+        return new Scheduled(schedule, schedulePut(schedule, arguments), with(options));
+    }
+
+    private Operation<Api.Schedule> schedulePut(String schedule, A arguments) {
+        return Api.schedulePut(schedule, queue).payload(payload(arguments));
     }
 
     /** Binds the function that runs this task. It finds the arguments in {@link Task#payload}. */
