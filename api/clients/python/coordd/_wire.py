@@ -31,7 +31,7 @@ to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=
 STREAMS = {name: ("GET", path, False, "", False, 0, dict[str, Any]())
            for name, path in (("watch", "/v1/watch"), ("group.discover", "/v1/discover"))}
 BATCH = "a batch"
-UNLISTED = STREAMS | {BATCH: ("POST", "/v1/batch", True, "", False, 0, {"requests": "operation"})}
+UNLISTED = STREAMS | {BATCH: ("POST", "/v1/batch", True, "", False, 0, dict[str, Any](requests="operation"))}
 
 
 def from_bytes_field(value: Any) -> bytes:

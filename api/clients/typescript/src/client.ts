@@ -176,7 +176,7 @@ export class Coordd implements AsyncDisposable {
     return this.#producer.schedule(name, target, args, options);
   }
 
-  /** Like `schedule` for each element, in few requests. If the cluster rejects one, this throws after it has stored the others. */
+  /** Like `schedule` for each element, in few requests. If one fails, this throws after it has stored the others. */
   scheduleMany<T extends readonly Target[]>(
     schedules: readonly [...{ [Index in keyof T]: Scheduled<T[Index], ArgsOf<T[Index]>> }],
   ): Promise<void> {

@@ -229,7 +229,8 @@ export class Producer {
         const task = await this.#read(queue, id, until, signal, pin);
         until = end;
         if (task?.result_truncated) {
-          throw new CoorddError(`task ${queue}/${id} is done, but its result is truncated; queue.get_task returns the stored part`);
+          const problem = "its result is truncated; queue.get_task returns the stored part";
+          throw new CoorddError(`task ${queue}/${id} is done, but ${problem}`);
         }
         if (task?.state === "done") return typeof target === "string" ? task.result : target.parseResult(task.result);
         if (task && FAILED_STATES.includes(task.state ?? "")) throw new TaskFailed(task);

@@ -50,7 +50,8 @@ class Cluster(Client):
 
     def apply_fenced(self, operations: Sequence[Mapping[str, Any]], term: Term) -> None:
         for start in range(0, len(operations), TXN_OPERATIONS):
-            self._run(flows.call(self._nodes, "txn", {"then": operations[start:start + TXN_OPERATIONS]}, fence=term, discard=True))
+            arguments = {"then": operations[start:start + TXN_OPERATIONS]}
+            self._run(flows.call(self._nodes, "txn", arguments, fence=term, discard=True))
 
     def reserve(self, key: str, ttl: float) -> int | None:
         """Creates the key and returns its revision, unless it exists. A lock would need a further permission."""

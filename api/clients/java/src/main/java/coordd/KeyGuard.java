@@ -30,8 +30,9 @@ final class KeyGuard {
         }
         // No operation looks up a key. This array always fails, since no task has the ID 0, but first reports the key's holder.
         Json tasks = Json.of(List.of(Map.of("key", key, "dedup", "live", "duplicate", "reject"), Map.of("after", List.of("0"))));
+        Request lookup = Request.of("queue.enqueue_many", Map.of("queue", queue, "tasks", tasks.toString()));
         try {
-            transport.send(stop, Request.of("queue.enqueue_many", Map.of("queue", queue, "tasks", tasks.toString())), call.timeout);
+            transport.send(stop, lookup, call.timeout);
         } catch (RefusedException e) {
             if (e.hasCode("task_duplicate")) {
                 checkHolder(stop, e.body().text("id"));
