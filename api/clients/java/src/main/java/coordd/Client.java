@@ -294,13 +294,23 @@ public final class Client implements AutoCloseable {
 
     /** Creates or replaces schedules in few requests. If one fails, this throws its error after it has stored the others. */
     public List<Api.Schedule> scheduleMany(List<NamedTask.Scheduled> schedules) throws InterruptedException {
+        return jobs.blockAll(scheduleJobs(schedules));
+    }
+
+    /** The asynchronous form of {@link #scheduleMany}. */
+    public CompletableFuture<List<Api.Schedule>> scheduleManyAsync(List<NamedTask.Scheduled> schedules) {
+        return jobs.startAll(scheduleJobs(schedules));
+    }
+
+    /** The jobs share batches when they run concurrently. */
+    private List<Job<Api.Schedule>> scheduleJobs(List<NamedTask.Scheduled> schedules) {
         Map<String, Job<Api.Schedule>> calls = new LinkedHashMap<>();
         for (NamedTask.Scheduled each : schedules) {
             if (calls.put(each.name, scheduleJob(each)) != null) {
                 throw new IllegalArgumentException("the schedule " + Json.of(each.name) + " is declared twice");
             }
         }
-        return jobs.blockAll(List.copyOf(calls.values())); // Concurrent calls share batches.
+        return List.copyOf(calls.values());
     }
 
     private Job<Api.Schedule> scheduleJob(NamedTask.Scheduled schedule) {

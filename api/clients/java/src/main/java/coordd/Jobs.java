@@ -82,16 +82,23 @@ final class Jobs {
         }
     }
 
-    /** Runs the jobs concurrently, and waits for all of them. It then throws the first error in the order of the list. */
-    <T> List<T> blockAll(List<Job<T>> jobs) throws InterruptedException {
+    /** Runs the jobs concurrently. The future completes when all have ended, and has the first error in the list's order. */
+    <T> CompletableFuture<List<T>> startAll(List<Job<T>> jobs) {
         List<CompletableFuture<T>> futures = jobs.stream().map(this::start).toList();
+        CompletableFuture<List<T>> all = CompletableFuture.allOf(futures.toArray(CompletableFuture<?>[]::new))
+                .handle((nothing, error) -> futures.stream().map(CompletableFuture::join).toList());
+        all.whenComplete((results, error) -> futures.forEach(future -> future.cancel(false)));
+        return all;
+    }
+
+    <T> List<T> blockAll(List<Job<T>> jobs) throws InterruptedException {
+        CompletableFuture<List<T>> all = startAll(jobs);
         try {
-            CompletableFuture.allOf(futures.toArray(CompletableFuture<?>[]::new)).exceptionally(error -> null).get();
-            return futures.stream().map(CompletableFuture::join).toList();
-        } catch (ExecutionException | CompletionException e) {
+            return all.get();
+        } catch (ExecutionException e) {
             throw e.getCause() instanceof RuntimeException cause ? cause : new CompletionException(e.getCause());
         } finally {
-            futures.forEach(future -> future.cancel(false));
+            all.cancel(false);
         }
     }
 
