@@ -83,8 +83,18 @@ async def consume(work):
             pass
 
 
-def end_attempt(payload):
+class Unprintable(Exception):
+    def __str__(self):
+        return None
+
+
+def end_attempt(task):
+    payload = task.payload
     match payload["do"]:
+        case "inputs":
+            return [each["result"] and each["result"][0] for each in task.data["inputs"]]
+        case "unprintable":
+            raise Unprintable
         case "increment":
             return payload["number"] + 1
         case "fail":
@@ -183,12 +193,21 @@ def serving(id, settings, tasks, asynchronous):
 
 
 def named(client, options):
-    return declare(coordd.App(client), options["name"], options["queue"], False).options(headers=options.get("headers"))
+    given = {name: options[name] for name in options.keys() & {"headers", "key", "duplicate"}}
+    return declare(coordd.App(client), options["name"], options["queue"], False).options(**given)
+
+
+def format_job(job):
+    return {"id": job.id, "deduplicated": job.deduplicated, "replaced": job.replaced}
 
 
 def schedule(client, options):
     task = named(client, options)
-    task.app.schedule(options["schedule"], task.prepare(*parse_values(**options["arguments"])), every=options["every"])
+    call, every = task.prepare(*parse_values(**options["arguments"])), options["every"]
+    if "names" in options:
+        task.app.schedule_many({"name": name, "call": call, "every": every} for name in options["names"])
+    else:
+        task.app.schedule(options["schedule"], call, every=every)
 
 
 def picks(found, count):

@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import type * as api from "./api.js";
 import { halves } from "./batch.js";
-import { isTooLarge, Refused, TaskFailed } from "./errors.js";
+import { CoorddError, isTooLarge, Refused, TaskFailed } from "./errors.js";
 import { Gate } from "./gate.js";
 import { parseExactly, stringify } from "./json.js";
 import type { Keeper } from "./keeper.js";
@@ -14,6 +14,7 @@ import { Pin } from "./pin.js";
 import { ENQUEUE_BATCH, Request, snakeCase, type Fields } from "./request.js";
 import { Sequences } from "./sequence.js";
 import { either } from "./signals.js";
+import { TaskKeys, wasReplaced } from "./task_keys.js";
 import { now, waitOf } from "./time.js";
 import type { Task, TaskEnqueued } from "./types.js";
 
@@ -24,6 +25,7 @@ const RESULT_WAIT = 30_000;
 const FAILED_STATES = ["dead", "cancelled", "expired"];
 
 export type Target = string | NamedTask;
+export type Scheduled<T = Target, Args = unknown> = api.ScheduleOptions & { name: string; task: T; args: Args };
 type Call = <T>(operation: string, args: object, options: api.WriteOptions) => Promise<T>;
 
 interface Pending {
@@ -132,24 +134,40 @@ export class Producer {
 
   constructor(private readonly keeper: Keeper, private readonly call: Call) {}
 
-  enqueue(target: Target, value: unknown, { signal, fence, idempotencyKey, ...options }: api.EnqueueOptions): Promise<string> {
-    const task = outgoing(target, value, options);
-    return aroundEnqueue(this.keeper.nodes.config.middleware, task, async () => {
+  async submit(target: Target, value: unknown, options: api.EnqueueOptions): Promise<api.Enqueued> {
+    const { signal, fence, idempotencyKey, ...settings } = options;
+    const task = outgoing(target, value, settings);
+    const outcome = { id: "", deduplicated: false, replaced: false };
+    outcome.id = await aroundEnqueue(this.keeper.nodes.config.middleware, task, async () => {
       const args = Object.assign(fieldsOf(task), { queue: task.queue });
-      const send = () => this.call<TaskEnqueued>("queue.enqueue", args, { signal, fence, idempotencyKey });
-      if (!args.group) return (await send()).id;
-      args.payload &&= parseExactly(stringify(args.payload)); // The caller may change the payload while it waits.
-      return (await this.#groups.run(`${task.queue}\n${args.group}`, signal, send)).id;
+      const send = () => this.#guard(target, [args], signal, async () =>
+        [await this.call<TaskEnqueued>("queue.enqueue", args, { signal, fence, idempotencyKey })]);
+      // The caller may change the payload while it waits.
+      if (args.group || args.duplicate) args.payload &&= parseExactly(stringify(args.payload));
+      const responses = await (args.group ? this.#groups.run(`${task.queue}\n${args.group}`, signal, send) : send());
+      const [response] = responses as [TaskEnqueued];
+      outcome.deduplicated = response.deduplicated;
+      outcome.replaced = wasReplaced(args, response);
+      return response.id;
     });
+    return outcome;
+  }
+
+  #guard(
+    target: Target, tasks: Fields[], signal: AbortSignal | undefined, send: () => Promise<TaskEnqueued[]>,
+  ): Promise<TaskEnqueued[]> {
+    if (typeof target === "string" || !tasks.some(({ key }) => key)) return send();
+    const call = <T>(operation: string, args: object) => this.call<T>(operation, args, { signal });
+    return new TaskKeys(target.queue, this.keeper.nodes.warnings, call).guard(tasks, send);
   }
 
   async enqueueMany<T>(target: Target, values: Iterable<T>, options: api.EnqueueManyOptions<T>): Promise<string[]> {
     const { signal, fence, idempotencyKey: key, each, ...shared } = options;
     const queue = queueOf(target);
-    const batches = new Batches(async (tasks, part) => {
+    const batches = new Batches((tasks, part) => this.#guard(target, tasks, signal, async () => {
       const write = { signal, fence, idempotencyKey: key && `${key}-${part}` };
       return (await this.call<{ tasks: TaskEnqueued[] }>(ENQUEUE_BATCH, { queue, tasks }, write)).tasks;
-    });
+    }));
     const ids: Promise<string>[] = [];
     for (const value of values) {
       // The next task starts when this one has passed the middleware, which keeps the tasks in order.
@@ -171,15 +189,33 @@ export class Producer {
     return Promise.all(ids);
   }
 
-  /** No middleware runs, because its headers would be repeated in every run. */
   async schedule(schedule: string, target: Target, value: unknown, options: api.ScheduleOptions): Promise<void> {
+    await this.#prepareSchedule(schedule, target, value, options)();
+  }
+
+  /** The calls are concurrent, so they share batches. */
+  async scheduleMany(schedules: readonly Scheduled[]): Promise<void> {
+    const calls = new Map<string, () => Promise<unknown>>();
+    for (const { name, task, args, ...options } of schedules) {
+      if (calls.has(name)) throw new TypeError(`the schedule ${JSON.stringify(name)} is declared twice`);
+      calls.set(name, this.#prepareSchedule(name, task, args, options));
+    }
+    const outcomes = [...calls].map(([name, call]) => call().catch((error) => {
+      if (!(error instanceof Refused)) throw error;
+      throw new Refused({ ...error.problem, detail: `schedule ${JSON.stringify(name)}: ${error.problem.detail}` });
+    }));
+    for (const outcome of await Promise.allSettled(outcomes)) if (outcome.status === "rejected") throw outcome.reason;
+  }
+
+  /** No middleware runs, because its headers would be repeated in every run. */
+  #prepareSchedule(schedule: string, target: Target, value: unknown, options: api.ScheduleOptions): () => Promise<unknown> {
     const { signal, fence, idempotencyKey, ...settings } = options;
     const task = outgoing(target, value, settings);
     const fields = fieldsOf(task);
     for (const name of ["max_losses", "dedup"]) {
       if (name in fields) throw new TypeError(`a schedule cannot set ${name}; set it on the queue instead of on the task`);
     }
-    await this.call("schedule.put", { ...fields, schedule, queue: task.queue }, { signal, fence, idempotencyKey });
+    return () => this.call("schedule.put", { ...fields, schedule, queue: task.queue }, { signal, fence, idempotencyKey });
   }
 
   async result(target: Target, id: string, options: api.ResultOptions): Promise<unknown> {
@@ -192,6 +228,10 @@ export class Producer {
       do {
         const task = await this.#read(queue, id, until, signal, pin);
         until = end;
+        if (task?.result_truncated) {
+          const problem = "its result is truncated; queue.get_task returns the stored part";
+          throw new CoorddError(`task ${queue}/${id} is done, but ${problem}`);
+        }
         if (task?.state === "done") return typeof target === "string" ? task.result : target.parseResult(task.result);
         if (task && FAILED_STATES.includes(task.state ?? "")) throw new TaskFailed(task);
       } while (now() < end);

@@ -41,7 +41,7 @@ type command struct {
 	TokenFile                                    string `json:"token_file"`
 	IdempotencyKey                               string `json:"idempotency_key"`
 	OnConflict                                   string `json:"on_conflict"`
-	Tag, Version                                 string
+	Tag, Version, Duplicate                      string
 	URLs, Names                                  []string
 	Mode                                         coordd.Mode
 	TTL, Timeout, Seconds                        seconds
@@ -172,10 +172,14 @@ func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, 
 		return nil, c.hold(ctx, task.Yield())
 	case p.Do == "increment":
 		return p.Number + 1, nil
+	case p.Do == "inputs":
+		return firstElements(task.Claim.Inputs), nil
 	case p.Do == "hang":
 		<-c.finished.Done()
 	case p.Do == "fail":
 		return nil, errors.New(p.Message)
+	case p.Do == "unprintable":
+		return nil, (*os.PathError)(nil)
 	case p.Do == "permanent":
 		return nil, coordd.Permanent(errors.New(p.Message))
 	case p.Do == "retry":
@@ -186,6 +190,13 @@ func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, 
 		return strings.Repeat("x", p.Size), nil
 	}
 	return task.Payload.Result, nil
+}
+
+func firstElements(inputs []api.TaskInput) (first []json.RawMessage) {
+	for _, input := range inputs {
+		first = append(first, append(decode[[]json.RawMessage](input.Result), nil)[0])
+	}
+	return first
 }
 
 func (c *command) lockMany(client *coordd.Client) error {

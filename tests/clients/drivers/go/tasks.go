@@ -101,6 +101,11 @@ func (c *command) burst(client *coordd.Client) (int, error) {
 
 func (c *command) useTasks(client *coordd.Client) (any, error) {
 	named := namedTask{Name: c.Name, Queue: c.Queue}
+	for name, value := range map[string]string{"key": c.Key, "duplicate": c.Duplicate} {
+		if value != "" {
+			named.Options = append(named.Options, coordd.WithArgument(name, value))
+		}
+	}
 	switch c.Do {
 	case "burst":
 		return c.burst(client)
@@ -120,11 +125,22 @@ func (c *command) useTasks(client *coordd.Client) (any, error) {
 		}
 		id, err := named.Enqueue(c.ctx, client, samples[0], c.options()...)
 		return []string{id}, err
+	case "job":
+		job, err := named.Submit(c.ctx, client, sample(decode[quotedSample](c.Arguments)))
+		return fields{"id": job.ID, "deduplicated": job.Deduplicated, "replaced": job.Replaced}, err
 	case "result":
 		result, err := named.Result(c.ctx, client, c.Task)
 		return quotedSample(result), err
 	case "schedule":
-		return nil, named.Schedule(c.ctx, client, c.Schedule, sample(decode[quotedSample](c.Arguments)), coordd.Every(c.Every.duration()))
+		args, every := sample(decode[quotedSample](c.Arguments)), coordd.Every(c.Every.duration())
+		if c.Names == nil {
+			return nil, named.Schedule(c.ctx, client, c.Schedule, args, every)
+		}
+		var schedules []coordd.Schedule
+		for _, name := range c.Names {
+			schedules = append(schedules, named.Scheduled(name, args, every))
+		}
+		return nil, client.ScheduleMany(c.ctx, schedules...)
 	}
 	return nil, fmt.Errorf("unknown command %q", c.Do)
 }

@@ -260,7 +260,8 @@ final class Driver {
             case "once" -> once();
             case "burst" -> burst(options);
             case "submit" -> submit(Stream.of(arguments.as(Written[].class)).map(Written::parse).toList(), options);
-            case "schedule" -> named(command).schedule(client, text("schedule"), arguments.as(Written.class).parse(), options);
+            case "schedule" -> schedule(arguments.as(Written.class).parse(), options);
+            case "job" -> named(command).submit(client, arguments.as(Written.class).parse());
             case "result" -> result();
             default -> throw new IllegalStateException("unknown command " + text("do"));
         };
@@ -466,9 +467,19 @@ final class Driver {
             case "hold" -> hold(task.claim());
             case "hang" -> finished.join();
             case "fail" -> throw new IOException(payload.get("message").as(String.class));
+            case "unprintable" -> throw new IllegalStateException() {
+                @Override
+                public String getMessage() {
+                    throw new UnsupportedOperationException();
+                }
+            };
             case "permanent" -> throw AttemptException.permanent(payload.get("message").as(String.class));
             case "retry" -> throw AttemptException.retry("later", seconds(payload.get("after")));
             case "release" -> throw AttemptException.release(seconds(payload.get("delay")));
+            case "inputs" -> {
+                return task.details().inputs().stream()
+                        .map(input -> input.result() == null ? null : input.result().elements().stream().findFirst()).toList();
+            }
             case "increment" -> {
                 return payload.get("number").as(long.class) + 1;
             }
@@ -483,7 +494,9 @@ final class Driver {
     }
 
     private static NamedTask<Values, Values> named(Json task) {
-        return NamedTask.of(task.get("name").as(String.class), Values.class, Values.class)
+        Option[] defaults = Stream.of("key", "duplicate").filter(name -> !task.get(name).isNull())
+                .map(name -> Option.argument(name, task.get(name).as(String.class))).toArray(Option[]::new);
+        return NamedTask.of(task.get("name").as(String.class), Values.class, Values.class, defaults)
                 .inQueue(task.get("queue").as(String.class));
     }
 
@@ -505,6 +518,12 @@ final class Driver {
     private List<String> submit(List<Values> all, Option... options) throws InterruptedException {
         NamedTask<Values, Values> task = named(command);
         return all.size() == 1 ? List.of(task.enqueue(client, all.get(0), options)) : task.enqueueMany(client, all, options);
+    }
+
+    private Object schedule(Values values, Option... options) throws InterruptedException {
+        NamedTask<Values, Values> task = named(command);
+        return !has("names") ? task.schedule(client, text("schedule"), values, options) : client.scheduleMany(
+                Stream.of(command.get("names").as(String[].class)).map(name -> task.scheduled(name, values, options)).toList());
     }
 
     private Written result() throws InterruptedException {

@@ -17,6 +17,7 @@ from . import _bulk as bulk
 from . import _large as large
 from . import _messages as messages
 from . import _revocations as revocations
+from . import _runs as runs
 from ._cluster import DURATION_MAX, Cluster
 from ._exchanges import MESSAGE_TTL, SUBSCRIBERS, Bindings, Exchange
 
@@ -34,7 +35,7 @@ def _delay(headers: Json) -> float | None:
 @dataclass
 class _Copy:
     payload: Json
-    idempotency_key: str | None = None  # Of a request that may have been executed.
+    idempotency_key: str | None = None  # Of a beat's run, or of a request that may have been executed.
     sent: bool = False
 
 
@@ -69,6 +70,7 @@ class Publication:
         self._revoked = revocations.revoked_by(message, exchange)
         self._copies: dict[str, _Copy] = {}
         self._transactions: deque[_Transaction] | None = None  # Those that have yet to be sent.
+        self._run, self._task_name = runs.current() if self._celery_id else None, message["headers"].get("task")
 
     def send(self) -> None:
         revocations.store(self._cluster, self._revoked)
@@ -82,7 +84,7 @@ class Publication:
             self._enqueue_together(self._transactions[0])
             self._transactions.popleft()
         for queue in queues:
-            copy = self._copies[queue] = self._copies.get(queue) or _Copy(self._fit(queue))
+            copy = self._copies[queue] = self._copies.get(queue) or _Copy(self._fit(queue), self._key_of_run(queue))
             if copy.sent:
                 continue
             try:
@@ -93,11 +95,14 @@ class Publication:
             except coordd.Unknown as error:
                 copy.idempotency_key = error.idempotency_key
                 raise
+            except coordd.Refused as error:  # An earlier beat has sent this run, in a message with a different ID.
+                if not (self._run and error.code == "idempotency_key_reused"):
+                    raise
             copy.sent = True
 
     def _combine(self, queues: list[str]) -> Iterator[_Transaction]:
-        """Omits each queue whose copy would be alone in its transaction."""
-        if len(queues) < 2 or self.size > min(bulk.WRITE_BYTES, large.PLAIN_MAX):
+        """Omits each queue whose copy would be alone in its transaction. A beat's run has one idempotency key for each queue."""
+        if len(queues) < 2 or self._run or self.size > min(bulk.WRITE_BYTES, large.PLAIN_MAX):
             return
         step = {"op": "queue.enqueue", "payload": self._payload, "priority": self._priority, "delay": self._delay}
         names = iter(queues)
@@ -128,6 +133,9 @@ class Publication:
         if self._celery_id and self._delay:
             revocations.note_delayed(self._cluster, self._celery_id, queue, task_id, self._delay)
 
+    def _key_of_run(self, queue: str) -> str | None:
+        return self._run.idempotency_key(self._task_name, queue) if self._run else None
+
     def _fit(self, queue: str) -> Json:
         if self.size <= large.PLAIN_MAX:
             return self._payload
@@ -141,7 +149,8 @@ class Publication:
     def _enqueue(self, queue: str, copy: _Copy) -> None:
         cluster, key = self._cluster, attachments.task_key(copy.payload) if "parts" in copy.payload else None
         task_id = cluster.enqueue(queue, copy.payload, priority=self._priority, delay=self._delay, key=key,
-                                  dedup=key and "off", idempotency_key=copy.idempotency_key)
+                                  dedup=key and "off", idempotency_key=copy.idempotency_key,
+                                  fence=self._run.term if self._run else None)
         with _indexing(queue, task_id):
             if key:
                 cluster.apply([attachments.record(cluster, copy.payload, queue, task_id)])

@@ -1,6 +1,7 @@
 package coordd;
 
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -19,12 +20,12 @@ import java.util.stream.Stream;
  */
 public final class Client implements AutoCloseable {
     final Map<ThreadLock.Key, ThreadLock.Hold> threadHolds = new ConcurrentHashMap<>();
+    final Jobs jobs;
+    final Producer producer;
 
     private final Transport transport;
-    private final Jobs jobs;
     private final Keeper keeper;
     private final Keys keys;
-    private final Producer producer;
     private final List<Middleware> middleware;
 
     Client(Transport transport, List<Middleware> middleware) {
@@ -268,12 +269,12 @@ public final class Client implements AutoCloseable {
 
     /** Adds a task whose payload {@link Json#of} can convert, and returns its ID. */
     public String enqueue(String queue, Object payload, Option... options) throws InterruptedException {
-        return jobs.block(producer.enqueue(queue, payload, options));
+        return jobs.block(producer.enqueue(queue, payload, options)).id();
     }
 
     /** The asynchronous form of {@link #enqueue}. Up to 64 pending calls for one task group keep their order. */
     public CompletableFuture<String> enqueueAsync(String queue, Object payload, Option... options) {
-        return jobs.start(producer.enqueueInOrder(queue, payload, options));
+        return jobs.start(producer.enqueueInOrder(queue, payload, options).map(Enqueued::id));
     }
 
     /**
@@ -289,6 +290,38 @@ public final class Client implements AutoCloseable {
     /** The asynchronous form of {@link #enqueueMany}. */
     public CompletableFuture<List<String>> enqueueManyAsync(String queue, List<?> payloads, Option... options) {
         return jobs.start(producer.enqueueMany(queue, payloads, options));
+    }
+
+    /** Creates or replaces schedules in few requests. If one fails, this throws its error after it has stored the others. */
+    public List<Api.Schedule> scheduleMany(List<NamedTask.Scheduled> schedules) throws InterruptedException {
+        return jobs.blockAll(scheduleJobs(schedules));
+    }
+
+    /** The asynchronous form of {@link #scheduleMany}. */
+    public CompletableFuture<List<Api.Schedule>> scheduleManyAsync(List<NamedTask.Scheduled> schedules) {
+        return jobs.startAll(scheduleJobs(schedules));
+    }
+
+    /** The jobs share batches when they run concurrently. */
+    private List<Job<Api.Schedule>> scheduleJobs(List<NamedTask.Scheduled> schedules) {
+        Map<String, Job<Api.Schedule>> calls = new LinkedHashMap<>();
+        for (NamedTask.Scheduled each : schedules) {
+            if (calls.put(each.name, scheduleJob(each)) != null) {
+                throw new IllegalArgumentException("the schedule " + Json.of(each.name) + " is declared twice");
+            }
+        }
+        return List.copyOf(calls.values());
+    }
+
+    private Job<Api.Schedule> scheduleJob(NamedTask.Scheduled schedule) {
+        Job<Api.Schedule> job = callJob(schedule.operation, schedule.options);
+        return stop -> {
+            try {
+                return job.run(stop);
+            } catch (RefusedException e) {
+                throw new RefusedException(e.status(), e.body(), " in the schedule " + Json.of(schedule.name));
+            }
+        };
     }
 
     /** Waits until a task has finished, and returns its result or throws {@link TaskFailedException}. */

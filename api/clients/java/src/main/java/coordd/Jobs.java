@@ -1,6 +1,9 @@
 package coordd;
 
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -76,6 +79,26 @@ final class Jobs {
             throw e;
         } finally {
             end();
+        }
+    }
+
+    /** Runs the jobs concurrently. The future completes when all have ended, and has the first error in the list's order. */
+    <T> CompletableFuture<List<T>> startAll(List<Job<T>> jobs) {
+        List<CompletableFuture<T>> futures = jobs.stream().map(this::start).toList();
+        CompletableFuture<List<T>> all = CompletableFuture.allOf(futures.toArray(CompletableFuture<?>[]::new))
+                .handle((nothing, error) -> futures.stream().map(CompletableFuture::join).toList());
+        all.whenComplete((results, error) -> futures.forEach(future -> future.cancel(false)));
+        return all;
+    }
+
+    <T> List<T> blockAll(List<Job<T>> jobs) throws InterruptedException {
+        CompletableFuture<List<T>> all = startAll(jobs);
+        try {
+            return all.get();
+        } catch (ExecutionException e) {
+            throw e.getCause() instanceof RuntimeException cause ? cause : new CompletionException(e.getCause());
+        } finally {
+            all.cancel(false);
         }
     }
 

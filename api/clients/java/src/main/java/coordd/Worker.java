@@ -263,10 +263,11 @@ final class Worker {
         try {
             Running.HANDLING.set(stopping);
             claim.interruptOnLoss();
+            Inputs.fetch(keeper, task);
             claim.check();
             result = handler.handle(new Task<>(claim, task.data.get("payload")));
         } catch (Exception | Error e) {
-            failure = e;
+            failure = Report.printable(e);
         }
         Running.HANDLING.remove();
         boolean closedByHandler = !claim.markClosed();
