@@ -39,7 +39,7 @@ UNROLLED void record_encode_unrolled(const struct record *record, const void *da
                                      struct buffer *out)
 {
     const size_t count = record->field_count;
-#pragma GCC unroll 64
+#pragma GCC unroll 80
     for (size_t i = 0; i < count; i++) unrolled_encode_field(&record->fields[i], data, level, out);
 }
 
@@ -92,7 +92,7 @@ UNROLLED bool record_decode_unrolled(const struct record *record, void *data, st
     struct unrolled_input in = {.at = from.data, .end = slice_skip(from, from.size).data};
     memset(data, 0, record->size);
     unrolled_advance(&in);
-#pragma GCC unroll 64
+#pragma GCC unroll 80
     for (size_t i = 0; i < count; i++) {
         const struct field *field = &record->fields[i];
         if (in.tag != ((uint64_t)field->number << 1 | (field->type > FIELD_BOOL))) continue;

@@ -16,6 +16,7 @@ struct member_past;
 struct queue;
 struct queue_window;
 struct redrive;
+struct schedule;
 struct task_scan;
 
 /* --- old_group.c --- */
@@ -67,5 +68,14 @@ void redrive_state_below_8(struct redrive *redrive, const struct many_args *args
                            struct many_result *result);
 bool redrive_dead_letters_below_8(struct redrive *redrive, const struct many_args *args,
                                   struct task_scan *scan, struct many_result *result);
+
+/* --- old_schedule.c --- */
+
+/* Removes the finished tasks from the schedule's list. Returns whether one of the others is blocked. */
+bool schedule_drop_over_below_11(struct schedule *schedule);
+/* These two must follow that function. */
+void schedule_remember_below_11(struct schedule *schedule, uint64_t id);
+/* Applies `overlap`, and returns whether the run is skipped. Otherwise its task must depend on *after. */
+bool schedule_skips_below_11(struct schedule *schedule, bool blocked, struct list *after);
 
 #endif

@@ -88,7 +88,7 @@ void redrive_state_below_8(struct redrive *redrive, const struct many_args *args
     while (task_scan_next(scan, &task)) {
         if (is_enough(args, scan, &before, result)) return;
         before = task;
-        if (is_in_group(args, &task)) redrive_in_place(redrive, &task, result);
+        if (is_in_group(args, &task)) redrive_in_place(redrive, &task);
     }
 }
 
@@ -149,9 +149,9 @@ bool redrive_dead_letters_below_8(struct redrive *redrive, const struct many_arg
         if (is_enough(args, scan, &before, result)) break;
         before = task;
         if (items[i].is_copy)
-            redrive_count(result, dead_letter_redrive_copy(redrive, &task));
+            redrive_count(redrive, &task, dead_letter_redrive_copy(redrive, &task));
         else
-            redrive_in_place(redrive, &task, result);
+            redrive_in_place(redrive, &task);
     }
     return true;
 }

@@ -114,6 +114,12 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_QUEUE_STALLED] = {"queue_stalled", "warning",
                                "Start a worker, and check that it uses this queue name. If the backlog is "
                                "intended, pause the queue."},
+    /* The last three tasks of a schedule have died or expired, or its last three runs have created no task. The
+     * latter counts after 30 s, or after an hour while a worker holds the task that blocks the schedule. */
+    [FINDING_SCHEDULE_FAILING] =
+        {"schedule_failing", "warning",
+         "Read the schedule's runs and the tasks that they name, and check the workers of "
+         "its queue. If the job is retired, pause or delete the schedule."},
     /* A group has no healthy member to receive traffic, because its members are unhealthy, suspect or
      * failed. */
     [FINDING_GROUP_UNAVAILABLE] =

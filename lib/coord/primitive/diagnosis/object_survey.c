@@ -14,6 +14,9 @@
 #include "coord/primitive/queue/operations/queue_causes.h"
 #include "coord/primitive/queue/operations/queue_view.h"
 #include "coord/primitive/queue/rows/queue_row.h"
+#include "coord/primitive/queue/rows/schedule_slot.h"
+#include "coord/primitive/queue/rows/task_heirs.h"
+#include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/primitive/znode/znode_tree.h"
 #include "coord/object/storage_quota.h"
@@ -165,14 +168,46 @@ static void inspect_token(struct survey_pass *pass, struct apply *apply, struct 
 
 /* --- schedules and on_expire --- */
 
+enum { FAILED_RUNS_MIN = 3 };
+
+/* A slow job is meant to skip some runs. */
+static void inspect_idle_runs(struct survey_pass *pass, struct schedule *schedule)
+{
+    struct apply *apply = schedule->apply;
+    const struct run *last = schedule->row.runs.items;
+    uint64_t state = queue_task_state(apply, last->blocked_by);
+    if (schedule->row.idle_since_ms + (state == TASK_CLAIMED ? 60 * MINUTE_MS : LONG_WAIT_MS) >
+            apply->time_ms ||
+        (last->blocked_by && (!state || task_is_terminal(state)) &&
+         !task_waits_for_former(apply, last->blocked_by)))
+        return;
+    struct slice cause =
+        last->blocked_by
+            ? arena_printf(apply->arena, "Task %llu blocks it", (unsigned long long)last->blocked_by)
+            : arena_printf(apply->arena, "The last outcome was %s", run_outcome_choices[last->outcome - 1]);
+    keep(pass, (struct finding){.code = FINDING_SCHEDULE_FAILING, .score = schedule->row.idle_runs},
+         "schedule", schedule->name,
+         arena_printf(apply->arena, "has created no task in its last %llu runs. %.*s",
+                      (unsigned long long)schedule->row.idle_runs, SLICE_ARGS(cause)));
+}
+
 static void inspect_schedule(struct survey_pass *pass, struct apply *apply, struct slice name)
 {
     struct schedule schedule;
     schedule_load(&schedule, apply, name);
-    if (schedule.row.next_ms && !schedule_is_authorized(&schedule))
+    if (!schedule.row.next_ms) return;
+    struct slot_row slot = slot_get(apply, name);
+    if (!schedule_is_authorized(&schedule))
         keep(pass, (struct finding){.code = FINDING_RIGHTS_LOST, .score = 2}, "schedule", name,
              arena_printf(apply->arena, "cannot run, because the credential of %.*s has lost access",
                           SLICE_ARGS(schedule.row.by)));
+    else if (slot.failures >= FAILED_RUNS_MIN)
+        keep(pass, (struct finding){.code = FINDING_SCHEDULE_FAILING, .score = slot.failures}, "schedule",
+             name,
+             arena_printf(apply->arena, "has had %llu dead or expired tasks in a row. Task %llu ended last",
+                          (unsigned long long)slot.failures, (unsigned long long)slot.ended));
+    else if (schedule.row.idle_runs >= FAILED_RUNS_MIN)
+        inspect_idle_runs(pass, &schedule);
 }
 
 static void inspect_on_expire(struct survey_pass *pass, struct apply *apply, struct slice id)
@@ -190,12 +225,12 @@ static bool survey_rights(struct object_survey *survey, struct apply *apply)
 {
     struct slice name;
     size_t count = 0;
-    if (!access_is_on(apply->rows)) return true;
     if (!survey->next_schedule.size) survey->next_schedule = key_of(KEY_SCHEDULE);
     while (object_next(apply, &survey->next_schedule, &name)) {
         if (name.size) inspect_schedule(&survey->running, apply, name);
         if (++count == SURVEY_STEP_OBJECTS || budget_moved_over(apply, MOVED_DEFER)) return false;
     }
+    if (!access_is_on(apply->rows)) return true;
     if (!survey->next_on_expire.size) survey->next_on_expire = key_of(KEY_ON_EXPIRE);
     while (object_next(apply, &survey->next_on_expire, &name)) {
         inspect_on_expire(&survey->running, apply, name);

@@ -25,9 +25,8 @@
  * 1. next_ms is a nominal time that no entry has handled yet, and timer_ms is the time of its timer. Both
  *    are 0 while the schedule is paused or has no more nominal times. The schedule has no other timer.
  * 2. Nominal times are handled in order and once each, by firing or by skipping.
- * 3. `tasks` lists the newest tasks that the schedule created or that already had its deduplication key,
- *    except those that were found to have finished. Tasks in this list that clients created do not count;
- *    they are recognized by their origin. */
+ * 3. Below RULE_SCHEDULE_SLOT, `tasks` lists the newest tasks that the schedule created or that already had its
+ *    deduplication key. Deferred work empties the list when the level rises (schedule_update_slot). */
 #ifndef COORDD_COORD_PRIMITIVE_SCHEDULE_H
 #define COORDD_COORD_PRIMITIVE_SCHEDULE_H
 
@@ -84,6 +83,7 @@ struct run {
     uint64_t at_ms, outcome, task;
     uint64_t count;      /* the number of nominal times that this run represents */
     struct slice detail; /* the reason for RUN_REFUSED */
+    uint64_t blocked_by; /* the task that caused RUN_SKIPPED_OVERLAP */
 };
 
 struct schedule_task {
@@ -108,6 +108,8 @@ struct schedule_row {
     struct slice by;             /* The identity that last set it; empty if that is unknown. */
     const struct caller *caller; /* It fires only while this caller may use the queue; NULL means always. */
     bool paused_by_operator;     /* A PUT that omits `paused` keeps this pause. */
+    /* The latest consecutive runs that were due and created no task, and the entry time of the first. */
+    uint64_t idle_runs, idle_since_ms;
 };
 
 /* A schedule that one log entry loads, changes and saves. */
@@ -152,7 +154,19 @@ void schedule_check(struct rows *rows, struct arena *arena);
 void schedule_clock_set(struct apply *apply);
 /* Adjusts the schedule to the current wall clock. Call it before reading or changing the schedule's times. */
 void schedule_follow_clock(struct schedule *schedule);
+void schedule_level_raised(struct apply *apply, uint64_t old_level);
 void schedule_deferred(struct apply *apply, struct slice tag);
+
+/* --- schedule_overlap.c ---
+ *
+ * schedule_update_slot passes `overlap`, and the tasks from before RULE_SCHEDULE_SLOT, to the schedule's slot. */
+void schedule_update_slot(struct schedule *schedule);
+/* Call this before a run. It frees the slot of tasks that are overdue or unclaimed in a former queue. */
+void schedule_catch_up(struct schedule *schedule);
+/* Returns the task because of which a run is skipped, or 0. */
+uint64_t schedule_blocker(struct schedule *schedule, enum overlap overlap);
+/* Cancels the tasks that have been attempted. Call it only if they have a successor. */
+void schedule_cancel_running(struct schedule *schedule);
 
 /* --- schedule_fire.c --- */
 void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
@@ -162,7 +176,8 @@ uint64_t schedule_newest(struct schedule *schedule, uint64_t nominal_ms, uint64_
 /* Returns whether the identity that last set the schedule may still use its queue. */
 bool schedule_is_authorized(const struct schedule *schedule);
 struct slice schedule_queue_path(const struct schedule *schedule);
-/* schedule_run_now enqueues a task immediately, regardless of running tasks. `made` receives its ID and
+struct slice schedule_origin(const struct schedule *schedule); /* The `origin` of its tasks. */
+/* schedule_run_now enqueues a task immediately, which may have to wait for the slot. `made` receives its ID and
  * state. */
 struct enqueued;
 enum outcome schedule_run_now(struct schedule *schedule, struct enqueued *made, struct slice *detail);

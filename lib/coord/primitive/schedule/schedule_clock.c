@@ -19,7 +19,7 @@
  *
  * The deferred work visits a slice of the schedules in each log entry, and its tag is the name of the
  * last schedule visited. It also moves timers that were set below level 3 to the list of wall-clock
- * timers. */
+ * timers, and tasks from before RULE_SCHEDULE_SLOT to their slots. */
 #include "coord/primitive/schedule/schedule.h"
 
 #include "coord/level.h"
@@ -89,6 +89,12 @@ void schedule_clock_set(struct apply *apply)
     if (schedule_count(apply->rows)) defer_after(apply, (struct slice){0});
 }
 
+void schedule_level_raised(struct apply *apply, uint64_t old_level)
+{
+    (void)old_level;
+    if (rule_holds(apply, RULE_SCHEDULE_SLOT)) schedule_clock_set(apply);
+}
+
 void schedule_deferred(struct apply *apply, struct slice tag)
 {
     struct key from = key_of(KEY_SCHEDULE);
@@ -101,6 +107,7 @@ void schedule_deferred(struct apply *apply, struct slice tag)
         schedule_load(&schedule, apply, name);
         struct schedule_row *row = &schedule.row;
         schedule_follow_clock(&schedule);
+        schedule_update_slot(&schedule);
         if (row->next_ms)
             timer_move_wall_time(apply, &row->timer_ms, row->timer_ms, SCHEDULE_CODE,
                                  schedule_tag(&schedule, row->next_ms));

@@ -4,115 +4,34 @@
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/legacy/details.h"
+#include "coord/legacy/legacy.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
-#include "coord/primitive/queue/rows/task_body.h"
-#include "coord/primitive/queue/rows/task_heirs.h"
-#include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/task_add.h"
-#include "coord/primitive/queue/transitions/task_overdue.h"
-#include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/primitive/schedule/schedule.h"
 
-/* --- the tasks that were made --- */
+/* --- runs --- */
 
-static struct slice origin_of(const struct schedule *schedule)
+struct slice schedule_origin(const struct schedule *schedule)
 {
     return arena_printf(schedule->apply->arena, "@%.*s", SLICE_ARGS(schedule->name));
 }
 
-/* Where a live task had the key, its id was remembered; it may be one that a client made. */
-static bool is_its_own(struct schedule *schedule, uint64_t id)
+/* Brings the schedule's unfinished tasks up to date. The result matters only to schedule_skips_below_11. */
+static bool prepare(struct schedule *schedule)
 {
-    struct task task;
-    struct task_body body;
-    if (!rule_holds(schedule->apply, RULE_SCHEDULE_OWN_TASKS)) return true;
-    CHECK(task_get(schedule->apply, id, &task));
-    task_body_peek(schedule->apply, &task, &body);
-    return slice_equal(body.origin, origin_of(schedule));
-}
-
-/* Whether a task that has ended or was deleted has a former worker, or gets one when its overdue timer runs. */
-static bool may_still_run(struct schedule *schedule, uint64_t id)
-{
-    struct apply *apply = schedule->apply;
-    struct task task;
-    if (!rule_holds(apply, RULE_FORMER_HOLDERS)) return false;
-    return task_waits_for_former(apply, id) ||
-           (task_get(apply, id, &task) && task_is_stopping(&task) && former_must_wait(apply, 0));
-}
-
-/* No new task can depend on a task that was deleted while it may still run. */
-static bool has_deleted_task(struct schedule *schedule)
-{
-    const struct schedule_task *tasks = schedule->row.tasks.items;
-    if (!rule_holds(schedule->apply, RULE_FORMER_HOLDERS)) return false;
-    for (size_t i = 0; i < schedule->row.tasks.count; i++)
-        if (!queue_task_state(schedule->apply, tasks[i].id)) return true;
+    if (!rule_holds(schedule->apply, RULE_SCHEDULE_SLOT)) return schedule_drop_over_below_11(schedule);
+    schedule_catch_up(schedule);
     return false;
 }
 
-/* Takes out those that are over. True when one of the others still waits for one before it. */
-static bool drop_over(struct schedule *schedule)
+static void count_idle_runs(struct schedule *schedule, const struct run *run)
 {
-    struct list *tasks = &schedule->row.tasks;
-    struct schedule_task *kept = arena_alloc(schedule->apply->arena, (SCHEDULE_TASKS + 1) * sizeof *kept);
-    size_t count = 0;
-    bool blocked = false;
-    for (size_t i = 0; i < tasks->count; i++) {
-        struct schedule_task task = ((const struct schedule_task *)tasks->items)[i];
-        enum task_state state = queue_task_state(schedule->apply, task.id);
-        if ((!state || task_is_terminal(state)) && !may_still_run(schedule, task.id)) continue;
-        if (state && !is_its_own(schedule, task.id)) continue;
-        kept[count++] = task;
-        blocked |= state == TASK_BLOCKED;
-    }
-    *tasks = (struct list){kept, count};
-    return blocked;
+    struct schedule_row *row = &schedule->row;
+    if (run->outcome == RUN_FIRED)
+        row->idle_runs = row->idle_since_ms = 0;
+    else if (run->outcome != RUN_MANUAL && run->outcome != RUN_SKIPPED_MISFIRE && !row->idle_runs++)
+        row->idle_since_ms = schedule->apply->time_ms;
 }
-
-/* There is room for one more behind what drop_over left. */
-static void remember_task(struct schedule *schedule, uint64_t id)
-{
-    struct list *tasks = &schedule->row.tasks;
-    struct schedule_task *items = tasks->items;
-    for (size_t i = 0; i < tasks->count; i++)
-        if (items[i].id == id) return;
-    items[tasks->count++] = (struct schedule_task){id};
-    if (tasks->count > SCHEDULE_TASKS) {
-        tasks->items = items + 1;
-        tasks->count--;
-    }
-}
-
-static struct list tasks_as_texts(struct schedule *schedule)
-{
-    struct list tasks = schedule->row.tasks, texts = {.count = tasks.count};
-    struct slice *items = arena_alloc(schedule->apply->arena, tasks.count * sizeof *items);
-    for (size_t i = 0; i < tasks.count; i++)
-        items[i] = task_id_text(schedule->apply, ((const struct schedule_task *)tasks.items)[i].id);
-    texts.items = items;
-    return texts;
-}
-
-/* Those that somebody has begun. True: another waits to be begun, and stands for this firing, too. */
-static bool cancel_tasks(struct schedule *schedule)
-{
-    struct apply *apply = schedule->apply;
-    struct list tasks = schedule->row.tasks;
-    bool waits = false;
-    for (size_t i = 0; i < tasks.count; i++) {
-        struct task task;
-        if (!task_get(apply, ((const struct schedule_task *)tasks.items)[i].id, &task)) continue;
-        if (rule_holds(apply, RULE_UNSTARTED_TASKS_KEPT) && !task.attempts)
-            waits = true;
-        else
-            queue_cancel_task(apply, task.id, SLICE("its schedule fired again"));
-    }
-    drop_over(schedule);
-    return waits;
-}
-
-/* --- runs --- */
 
 static void record_run(struct schedule *schedule, struct run run)
 {
@@ -132,6 +51,7 @@ static void record_run(struct schedule *schedule, struct run run)
     if (before) memcpy(runs + 1, row->runs.items, before * sizeof *runs);
     row->runs = (struct list){runs, before + 1};
     *counts[run.outcome] += run.count;
+    count_idle_runs(schedule, &run);
     schedule->changed = true;
     schedule_tell_run(schedule, &runs[0]);
 }
@@ -141,8 +61,12 @@ static enum outcome make_task(struct schedule *schedule, bool is_firing, struct 
 {
     const struct schedule_config *config = schedule->row.config;
     struct task_spec spec = {.options = config->task,
-                             .origin = origin_of(schedule),
+                             .origin = schedule_origin(schedule),
                              .is_firing = is_firing && rule_holds(schedule->apply, RULE_QUOTA_RESERVE)};
+    if (rule_holds(schedule->apply, RULE_SCHEDULE_SLOT)) {
+        spec.schedule = schedule->name;
+        spec.follows_runs = is_firing && config->overlap != OVERLAP_ALLOW;
+    }
     spec.options.after = after;
     if (after.count) spec.options.on_dep_fail = DEP_FAIL_RUN;
     return queue_enqueue(schedule->apply, config->queue, &spec, made, detail);
@@ -163,7 +87,7 @@ static void record_made(struct schedule *schedule, struct run run, enum outcome 
 {
     if (outcome == OUTCOME_CREATED || outcome == OUTCOME_OK) {
         run.task = task_id_of(made->id);
-        remember_task(schedule, run.task);
+        if (!rule_holds(schedule->apply, RULE_SCHEDULE_SLOT)) schedule_remember_below_11(schedule, run.task);
     }
     if (outcome == OUTCOME_OK) {
         run.outcome = RUN_DEDUPLICATED;
@@ -176,7 +100,7 @@ static void record_made(struct schedule *schedule, struct run run, enum outcome 
 
 enum outcome schedule_run_now(struct schedule *schedule, struct enqueued *made, struct slice *detail)
 {
-    drop_over(schedule);
+    prepare(schedule);
     enum outcome outcome = make_task(schedule, false, (struct list){0}, made, detail);
     if (outcome == OUTCOME_CREATED || outcome == OUTCOME_OK)
         record_made(schedule, (struct run){.outcome = RUN_MANUAL, .count = 1}, outcome, made, *detail);
@@ -193,45 +117,37 @@ bool schedule_is_authorized(const struct schedule *schedule)
     return configuration_may_enqueue(schedule->apply, schedule->row.caller, schedule->row.config->queue);
 }
 
-/* Who must wait for another does so as a task with a dependency: that needs no look at the queue later. */
-static void fire(struct schedule *schedule, uint64_t nominal_ms)
+static bool is_refused(struct schedule *schedule, struct run run)
+{
+    if (schedule_is_authorized(schedule)) return false;
+    struct slice detail =
+        arena_printf(schedule->apply->arena,
+                     "%.*s set this schedule but may no longer use its queue; set the schedule again",
+                     SLICE_ARGS(schedule->row.by));
+    record_made(schedule, run, OUTCOME_FORBIDDEN, &(struct enqueued){0}, detail);
+    return true;
+}
+
+/* A run that is caught up is never skipped, and cancels nothing. Its task waits for the slot. */
+static void fire(struct schedule *schedule, uint64_t nominal_ms, bool is_caught_up)
 {
     struct run run = {.nominal_ms = nominal_ms, .outcome = RUN_FIRED, .count = 1};
-    bool blocked = drop_over(schedule), live = schedule->row.tasks.count > 0;
+    enum overlap overlap = is_caught_up ? OVERLAP_ALLOW : (enum overlap)schedule->row.config->overlap;
+    bool has_slot = rule_holds(schedule->apply, RULE_SCHEDULE_SLOT), is_blocked = prepare(schedule);
     struct list after = {0};
     struct enqueued made = {0};
     struct slice detail = {0};
-    if (!schedule_is_authorized(schedule)) {
-        detail =
-            arena_printf(schedule->apply->arena,
-                         "%.*s set this schedule but may no longer use its queue; set the schedule again",
-                         SLICE_ARGS(schedule->row.by));
-        record_made(schedule, run, OUTCOME_FORBIDDEN, &made, detail);
-        return;
-    }
-    switch ((enum overlap)schedule->row.config->overlap) {
-    case OVERLAP_ALLOW: /* but nothing piles up on a full disk */
-        if (live && schedule->apply->storage_full) run.outcome = RUN_SKIPPED_OVERLAP;
-        break;
-    case OVERLAP_SKIP:
-        if (live) run.outcome = RUN_SKIPPED_OVERLAP;
-        break;
-    case OVERLAP_QUEUE_ONE:
-        if (blocked) run.outcome = RUN_SKIPPED_OVERLAP;
-        after = tasks_as_texts(schedule);
-        break;
-    case OVERLAP_CANCEL_RUNNING:
-        if (cancel_tasks(schedule)) run.outcome = RUN_SKIPPED_OVERLAP;
-        after = tasks_as_texts(schedule);
-        break;
-    }
-    if (after.count && has_deleted_task(schedule)) run.outcome = RUN_SKIPPED_OVERLAP;
-    if (run.outcome == RUN_SKIPPED_OVERLAP) {
+    if (is_refused(schedule, run)) return;
+    if (has_slot) run.blocked_by = schedule_blocker(schedule, overlap);
+    if (has_slot ? run.blocked_by != 0 : schedule_skips_below_11(schedule, is_blocked, &after)) {
+        run.outcome = RUN_SKIPPED_OVERLAP;
         record_run(schedule, run);
-        return;
+    } else {
+        enum outcome outcome = make_task(schedule, true, after, &made, &detail);
+        record_made(schedule, run, outcome, &made, detail);
+        if (outcome != OUTCOME_CREATED) return;
     }
-    enum outcome outcome = make_task(schedule, true, after, &made, &detail);
-    record_made(schedule, run, outcome, &made, detail);
+    if (has_slot && overlap == OVERLAP_CANCEL_RUNNING) schedule_cancel_running(schedule);
 }
 
 /* --- misfires --- */
@@ -293,6 +209,15 @@ static uint64_t grace_of(struct schedule *schedule, uint64_t nominal_ms)
     return soon ? following_ms - nominal_ms : SCHEDULE_GRACE_MS;
 }
 
+/* The last time of a backlog may be within its grace period, but it was already due when the previous one was handled. */
+static bool is_backlog(const struct schedule *schedule, uint64_t nominal_ms)
+{
+    const struct run *runs = schedule->row.runs.items;
+    for (size_t i = 0; i < schedule->row.runs.count; i++)
+        if (runs[i].nominal_ms) return runs[i].nominal_ms < nominal_ms && nominal_ms <= runs[i].at_ms;
+    return false;
+}
+
 enum { QUOTA_RETRY_MS = 10 * 1000 };
 
 static bool waits_for_quota(const struct schedule *schedule)
@@ -318,9 +243,12 @@ void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
     } else if (waits_for_quota(&schedule)) {
         from_ms = now_ms + QUOTA_RETRY_MS;
     } else {
-        if (now_ms - at_ms > grace) nominal_ms = skip_missed(&schedule, nominal_ms, grace);
+        bool is_missed = now_ms - at_ms > grace;
+        if (is_missed) nominal_ms = skip_missed(&schedule, nominal_ms, grace);
         if (nominal_ms && schedule_timer_ms(&schedule, nominal_ms) <= now_ms) {
-            fire(&schedule, nominal_ms);
+            fire(&schedule, nominal_ms,
+                 schedule.row.config->misfire == MISFIRE_ALL &&
+                     (is_missed || is_backlog(&schedule, nominal_ms)));
             nominal_ms = schedule_after(&schedule, nominal_ms);
         }
     }

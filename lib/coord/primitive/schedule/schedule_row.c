@@ -4,6 +4,7 @@
 #include "base/crc32c.h"
 #include "coord/access/access.h"
 #include "coord/level.h"
+#include "coord/primitive/queue/rows/schedule_slot.h"
 
 const char *const overlap_choices[] = {"allow", "skip", "queue_one", "cancel_running", NULL};
 const char *const misfire_choices[] = {"skip", "once", "all", NULL};
@@ -22,6 +23,7 @@ static const struct field run_fields[] = {
           .about = "Number of scheduled times that this item covers. It exceeds 1 only for missed runs that "
                    "were skipped together."),
     FIELD(6, TEXT, run, detail, "detail", .about = "Why the queue or access control rejected the task."),
+    FIELD(7, UINT, run, blocked_by, "blocked_by", .level = 11),
 };
 static const struct record run_record = RECORD("schedule_row_run", run, run_fields);
 
@@ -49,6 +51,8 @@ static const struct field row_fields[] = {
     FIELD(16, UINT, schedule_row, met_ahead_ms, "met_ahead_ms", .level = 3),
     FIELD(17, TIME, schedule_row, left_ms, "left_ms", .level = 4),
     FIELD(18, BOOL, schedule_row, paused_by_operator, "paused_by_operator", .level = 8),
+    FIELD(19, UINT, schedule_row, idle_runs, "idle_runs", .level = 11),
+    FIELD(20, TIME, schedule_row, idle_since_ms, "idle_since_ms", .level = 11),
     FIELD(30, TEXT, schedule_row, by, "by", .level = 5),
     FIELD(31, RECORD, schedule_row, caller, "caller", .record = &caller_record, .level = 5),
     FIELD(60, UINT, schedule_row, set_revision, "set_revision", .level = 3),
@@ -94,6 +98,7 @@ void schedule_remove(struct schedule *schedule)
 {
     struct key key = key_with(KEY_SCHEDULE, schedule->name);
     schedule_set_next(schedule, 0, 0);
+    if (rule_holds(schedule->apply, RULE_SCHEDULE_SLOT)) slot_remove(schedule->apply, schedule->name);
     set_count(schedule->apply->rows, schedule_count(schedule->apply->rows) - 1);
     CHECK(row_delete(schedule->apply, key_slice(&key)));
 }

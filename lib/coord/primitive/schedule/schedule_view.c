@@ -2,6 +2,9 @@
 #include "coord/access/configuration_rights.h"
 #include "coord/level.h"
 #include "coord/object/page.h"
+#include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/rows/schedule_slot.h"
+#include "coord/primitive/queue/transitions/task_preview.h"
 #include "coord/primitive/schedule/schedule.h"
 
 static const struct field name_fields[] = {
@@ -14,7 +17,8 @@ const struct record schedule_name_record = RECORD("schedule_name", schedule_name
 
 struct run_view {
     struct run run;
-    struct slice task;
+    struct slice task, blocked_by;
+    uint64_t task_state;
 };
 static const struct field run_fields[] = {
     FIELD(1, TIME, run_view, run.nominal_ms, "nominal", .flags = FIELD_WALL_TIME,
@@ -30,22 +34,39 @@ static const struct field run_fields[] = {
                    "were skipped together."),
     FIELD(6, TEXT, run_view, run.detail, "detail", .flags = FIELD_NULL,
           .about = "Why the queue or access control rejected the task."),
+    FIELD(7, TEXT, run_view, blocked_by, "blocked_by", .flags = FIELD_NULL, .level = 11,
+          .about = "ID of the unfinished task because of which the run was skipped."),
+    FIELD(8, CHOICE, run_view, task_state, "task_state", .choices = task_state_choices, .level = 11,
+          .about = "State of the task. It is null in events, and if the task has been deleted, except for "
+                   "the task that ended last."),
 };
 static const struct record run_record = RECORD("schedule_run", run_view, run_fields);
 
 static struct run_view view_run(const struct schedule *schedule, const struct run *run)
 {
     struct run_view view = {.run = *run};
-    if (run->task) view.task = arena_printf(schedule->apply->arena, "%llu", (unsigned long long)run->task);
+    if (run->task) view.task = task_id_text(schedule->apply, run->task);
+    if (run->blocked_by) view.blocked_by = task_id_text(schedule->apply, run->blocked_by);
     return view;
+}
+
+static uint64_t state_of(const struct schedule *schedule, uint64_t task)
+{
+    if (!task || !rule_holds(schedule->apply, RULE_SCHEDULE_SLOT)) return 0;
+    uint64_t state = queue_task_state(schedule->apply, task);
+    if (state) return state;
+    struct slot_row slot = slot_get(schedule->apply, schedule->name);
+    return slot.ended == task ? slot.ended_state : 0;
 }
 
 static struct list view_runs(const struct schedule *schedule)
 {
     struct list runs = schedule->row.runs;
     struct run_view *views = arena_alloc(schedule->apply->arena, runs.count * sizeof *views);
-    for (size_t i = 0; i < runs.count; i++)
+    for (size_t i = 0; i < runs.count; i++) {
         views[i] = view_run(schedule, &((const struct run *)runs.items)[i]);
+        views[i].task_state = state_of(schedule, views[i].run.task);
+    }
     return (struct list){views, runs.count};
 }
 

@@ -11,10 +11,31 @@ struct many_args {
     bool dry_run, force;
 };
 
+/* Why a redrive has kept a task. The numbers are stored. */
+enum kept_reason {
+    KEPT_COPY_CLAIMED = 1,
+    KEPT_COPY_COMPLETED,
+    KEPT_KEY_HELD,
+    KEPT_SUPERSEDED,
+    KEPT_DEPENDENCY_FAILED,
+    KEPT_DEPENDENCY_DELETED,
+    KEPT_DEADLINE,
+    KEPT_CANCELLED,
+    KEPT_UNKNOWN_HISTORY,
+    KEPT_QUEUE_CLOSED
+};
+
+struct kept_task {
+    struct slice id;
+    uint64_t reason;
+};
+
 struct many_result {
     struct slice queue, cursor;
     uint64_t count, kept, former_wait;
     bool more;
+    struct list kept_tasks; /* struct kept_task */
+    struct list cancelled;  /* struct slice: task IDs */
 };
 
 enum redriven { REDRIVE_DEAD = 1, REDRIVE_SCHEDULED };

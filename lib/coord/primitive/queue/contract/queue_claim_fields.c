@@ -70,7 +70,10 @@ static const struct field failed_fields[] = {
     FIELD(4, BOOL, queue_next_item, permanent, "permanent",
           .about = "Make the task dead immediately instead of retrying it."),
     FIELD(5, DURATION, queue_next_item, retry_after_ms, "retry_after", .max = QUEUE_DURATION_MAX_MS,
+          .flags = FIELD_DEFAULTED,
           .about = "Delay before the next attempt, which replaces the queue's backoff."),
+    FIELD(6, BOOL, queue_next_item, explicit_retry_after, "explicit_retry_after", .level = 11,
+          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
 };
 static const struct record failed_record = RECORD("queue_next_failed", queue_next_item, failed_fields);
 

@@ -50,7 +50,7 @@ struct claimed_task {
 struct queue_next_item {
     struct slice id, result, error;
     uint64_t token, retry_after_ms;
-    bool permanent;
+    bool permanent, explicit_retry_after;
 };
 
 struct queue_next_args {

@@ -7,7 +7,7 @@
 struct enqueued {
     struct slice id, queue;
     uint64_t state;
-    bool deduplicated;
+    bool deduplicated, replaced;
 };
 
 struct enqueued_many {

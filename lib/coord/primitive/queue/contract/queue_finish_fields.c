@@ -62,7 +62,10 @@ static const struct field fail_fields[] = {
     FIELD(5, BOOL, task_fail_args, failing.permanent, "permanent",
           .about = "Make the task dead immediately instead of retrying it."),
     FIELD(6, DURATION, task_fail_args, failing.retry_after_ms, "retry_after", .max = QUEUE_DURATION_MAX_MS,
+          .flags = FIELD_DEFAULTED,
           .about = "Delay before the next attempt, which replaces the queue's backoff."),
+    FIELD(7, BOOL, task_fail_args, failing.explicit_retry_after, "explicit_retry_after", .level = 11,
+          .flags = FIELD_HIDDEN | FIELD_DROPPABLE | FIELD_DEFAULTED),
 };
 const struct record queue_fail_record = RECORD("task_fail", task_fail_args, fail_fields);
 

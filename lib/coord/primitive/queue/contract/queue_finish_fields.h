@@ -7,7 +7,8 @@
 struct failing {
     struct slice error;
     bool permanent;
-    uint64_t retry_after_ms; /* 0 selects the queue's backoff. */
+    uint64_t retry_after_ms; /* 0 selects the queue's backoff, unless the request has set it. */
+    bool explicit_retry_after;
 };
 
 /* A task after the operation. */

@@ -34,7 +34,8 @@ struct task_options {
     /* deadline_ms is a duration from now. */
     uint64_t delay_ms, not_before_ms, ttl_ms, deadline_ms, timeout_ms;
     uint64_t max_attempts, max_losses, dedup, duplicate, on_dep_fail;
-    struct list after; /* struct slice: the IDs of the parent tasks. */
+    struct list after;   /* struct slice: the IDs of the parent tasks. */
+    bool explicit_delay; /* The request set `delay`, possibly to 0. */
 };
 
 /* The arguments of queue.enqueue, and an item of queue.enqueue_many, which leaves `queue` empty. */
@@ -48,9 +49,12 @@ struct task_spec {
     struct task_options options;
     uint64_t id; /* The ID that a batch has chosen, or 0 for task_new_id. */
     struct slice origin;
+    struct slice schedule;       /* The schedule whose slot the task needs, if any. */
+    bool follows_runs;           /* It is no duplicate of an earlier run of that schedule. */
     bool is_letter;              /* The task is a dead letter, and `origin` names its source. */
     bool is_firing;              /* The timer of a schedule creates the task. */
     const struct task *original; /* The dead task from which a dead letter inherits its error, or NULL. */
+    bool had_parents;            /* That dead task has dependencies. */
     struct slice moved_from;     /* The queue that deletes its copy of the task in the same entry, if any. */
 };
 

@@ -6,6 +6,8 @@
 #include "coord/background/due.h"
 #include "coord/background/timer_line.h"
 #include "coord/level.h"
+#include "coord/primitive/queue/rows/key_history.h"
+#include "coord/primitive/queue/rows/schedule_slot.h"
 #include "coord/primitive/queue/rows/queue_claim_any_row.h"
 #include "coord/primitive/queue/rows/queue_error.h"
 #include "coord/primitive/queue/rows/queue_index.h"
@@ -38,7 +40,7 @@ struct checking {
     struct arena *tallies;
     struct map edges, lanes, queues, workers; /* by id; by hash */
     uint64_t tasks, highest, ready, waiting, owners, claimed, timers, bodies, results, errors;
-    uint64_t lanes_used;
+    uint64_t lanes_used, ordered, runs;
 };
 
 /* Its key without the kind. */
@@ -249,7 +251,8 @@ static void check_edges(struct checking *checking, const struct task *task)
     CHECK(task->dependants == edges->dependants);
     CHECK(task_is_terminal(task->state) ? edges->parents <= task->parents : edges->parents == task->parents);
     CHECK(task->needs == edges->needs);
-    CHECK(task->state != TASK_BLOCKED || task->needs);
+    CHECK(task->state != TASK_BLOCKED || task->needs || task->slot == SLOT_WAITING);
+    CHECK(!task->suspended || (task->state == TASK_DEAD && edges->parents == task->parents));
 }
 
 /* A copy that can still be processed belongs to a dead task, so the work is never available in both queues. */
@@ -282,6 +285,8 @@ static void check_tasks(struct checking *checking)
         check_timer(checking, task.queue, task.day_timer_ms, WORK_WALL_TIME, task_tag(&checking->apply, id));
         check_timer(checking, task.queue, task.timer_ms, WORK_TASK, task_tag(&checking->apply, id));
         checking->timers += task.timer_ms != 0;
+        checking->ordered += task.key_order != 0;
+        checking->runs += slot_check_task(&checking->apply, &task);
         checking->highest = id;
         arena_reset(checking->apply.arena);
     }
@@ -469,6 +474,8 @@ void queue_check(struct rows *rows, struct arena *arena)
     check_lanes(&checking);
     check_workers(&checking);
     check_queues(&checking);
+    key_history_check(&checking.apply, checking.ordered);
+    slot_check(rows, checking.runs);
     turns_check(&checking.apply);
     claim_any_check(&checking.apply);
     arena_free(&scratch);

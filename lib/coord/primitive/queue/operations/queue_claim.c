@@ -170,7 +170,9 @@ static struct finished finish(struct queue *queue, const struct queue_next_item 
     if (done)
         task_complete(queue, &task, item->result);
     else
-        task_fail(queue, &task, &(struct failing){item->error, item->permanent, item->retry_after_ms});
+        task_fail(queue, &task,
+                  &(struct failing){item->error, item->permanent, item->retry_after_ms,
+                                    item->explicit_retry_after});
     finished.code = done ? SLICE("done") : SLICE("failed");
     finished.state = task.state;
     return finished;

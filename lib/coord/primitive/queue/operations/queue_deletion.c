@@ -17,6 +17,7 @@
 #include "coord/primitive/queue/transitions/task_retention.h"
 #include "coord/thresholds.h"
 #include "coord/txn/txn.h"
+#include "coord/primitive/queue/transitions/queue_dependencies.h"
 
 /* Returns why the tasks cannot simply be deleted in any order, or an empty slice. */
 static struct slice tied(struct queue *queue)
@@ -136,6 +137,8 @@ static uint64_t delete_tasks(struct queue *queue)
     CHECK(bulk_begin(&walk, queue->apply, queue_live(&queue->row) ? live : terminal, &args, &result));
     for (; bulk_next(&walk, &task); result.count++) {
         if (bulk_remove(&walk, queue, &task, SLICE("the queue was deleted"))) continue;
+        if (rule_holds(queue->apply, RULE_DEAD_SUSPENDED))
+            walk.looked += dependants_let_dead_go(queue->apply, task.id);
         struct key from = key_numbered(KEY_TASK_AFTER, task.id);
         uint64_t child;
         if (queue_next_id(queue->apply, &from, from.size, &child) && is_foreign_and_live(queue, child))

@@ -28,13 +28,14 @@ static struct many_result *result_of(struct apply *apply, const struct many_args
     return result;
 }
 
-/* A dry run removes no task, so rounds would count tasks twice. */
-static struct bulk_plan purge_plan(const struct many_args *args)
+/* A dry run removes no task, so rounds would count tasks twice. Dead tasks go before the done ones that they keep. */
+static struct bulk_plan purge_plan(const struct apply *apply, const struct many_args *args)
 {
     if (args->state) return (struct bulk_plan){.states = {(uint8_t)args->state}};
-    return (struct bulk_plan){
-        {TASK_BLOCKED, TASK_SCHEDULED, TASK_READY, TASK_DONE, TASK_DEAD, TASK_CANCELLED, TASK_EXPIRED},
-        args->dry_run ? 0 : TASK_READY};
+    bool dead_first = rule_holds(apply, RULE_DEAD_SUSPENDED);
+    return (struct bulk_plan){{TASK_BLOCKED, TASK_SCHEDULED, TASK_READY, dead_first ? TASK_DEAD : TASK_DONE,
+                               dead_first ? TASK_DONE : TASK_DEAD, TASK_CANCELLED, TASK_EXPIRED},
+                              args->dry_run ? 0 : TASK_READY};
 }
 
 static bool was_claimed_at_start(const struct bulk_position *at, const struct task *task)
@@ -80,7 +81,8 @@ void queue_purge(struct apply *apply, const void *arguments)
     struct task_scan scan;
     if (!queue_require(&queue, apply, args->queue)) return;
     queue.assume_dead = args->assume_dead;
-    if (rule_holds(apply, RULE_BULK_SET_FIXED) && bulk_begin(&walk, apply, purge_plan(args), args, result)) {
+    if (rule_holds(apply, RULE_BULK_SET_FIXED) &&
+        bulk_begin(&walk, apply, purge_plan(apply, args), args, result)) {
         purge_page(&queue, &walk);
     } else if (task_scan_begin(&scan, apply, args->queue, args->state, args->cursor)) {
         queue_purge_below_8(&queue, args, &scan, result);
@@ -103,7 +105,7 @@ void queue_purge(struct apply *apply, const void *arguments)
 
 /* A task that is neither dead, scheduled nor terminal counts as redriven, so the request can be repeated.
  * Returns false after responding with an error. */
-static bool redrive_one(struct redrive *redrive, const struct many_args *args, struct many_result *result)
+static bool redrive_one(struct redrive *redrive, const struct many_args *args)
 {
     struct apply *apply = redrive->queue->apply;
     struct slice source = {0};
@@ -122,13 +124,12 @@ static bool redrive_one(struct redrive *redrive, const struct many_args *args, s
     if (rule_holds(apply, RULE_DEAD_LETTERS_LINKED)) source = dead_letter_source(redrive, &task);
     if (source.size && !redrive_may_return_to(apply, source)) return false;
     if (source.size)
-        redrive_count(result, dead_letter_redrive_copy(redrive, &task));
+        redrive_count(redrive, &task, dead_letter_redrive_copy(redrive, &task));
     else if (task.state == TASK_SCHEDULED && !task.attempts && args->force &&
-             rule_holds(apply, RULE_DELAY_SKIPPED)) {
-        task_enter(redrive->queue, &task, TASK_READY);
-        result->count++;
-    } else if (task.state == TASK_DEAD || task.state == TASK_SCHEDULED)
-        redrive_in_place(redrive, &task, result);
+             rule_holds(apply, RULE_DELAY_SKIPPED))
+        redrive_start_now(redrive, &task);
+    else if (task.state == TASK_DEAD || task.state == TASK_SCHEDULED)
+        redrive_in_place(redrive, &task);
     return true;
 }
 
@@ -148,14 +149,14 @@ static struct slice redrive_with_copies(struct redrive *redrive, struct bulk_wal
         struct slice source = dead_letter_source(redrive, &task);
         bool unchanged = task.order <= walk->at.start;
         if (!source.size) {
-            if (task.state == TASK_DEAD && unchanged) redrive_in_place(redrive, &task, walk->result);
+            if (task.state == TASK_DEAD && unchanged) redrive_in_place(redrive, &task);
         } else if (!redrive_may_return_to(walk->apply, source)) {
             return source;
         } else if (dead_letter_redrive_copy(redrive, &task)) {
             walk->result->count++;
             walk->at.again = 1;
         } else if (unchanged || task.state == TASK_CLAIMED) { /* Each round would count the others. */
-            walk->result->kept++;
+            redrive_count(redrive, &task, false);
         }
     }
     return (struct slice){0};
@@ -168,7 +169,7 @@ static bool redrive_page(struct redrive *redrive, struct bulk_walk *walk, bool w
     struct task task;
     redrive->looked = &walk->looked;
     if (!with_copies) {
-        while (bulk_next(walk, &task)) redrive_in_place(redrive, &task, walk->result);
+        while (bulk_next(walk, &task)) redrive_in_place(redrive, &task);
         return true;
     }
     if (!apply->restricted || apply->in_txn) return !redrive_with_copies(redrive, walk).size;
@@ -189,8 +190,9 @@ void queue_redrive(struct apply *apply, const void *arguments)
     struct queue queue;
     struct bulk_walk walk;
     struct task_scan scan = {0};
-    struct redrive redrive = {.queue = &queue, .looked = &scan.looked, .force = args->force};
     struct many_result *result = result_of(apply, args);
+    struct redrive redrive = {
+        .queue = &queue, .result = result, .looked = &scan.looked, .force = args->force};
     if (args->id.size) task_catch_up(apply, args->queue, task_id_of(args->id));
     if (!queue_require(&queue, apply, args->queue)) return;
     if (args->id.size && args->which) {
@@ -209,7 +211,7 @@ void queue_redrive(struct apply *apply, const void *arguments)
         return;
     }
     if (args->id.size) {
-        if (!redrive_one(&redrive, args, result)) return;
+        if (!redrive_one(&redrive, args)) return;
     } else if (fixed) {
         if (!redrive_page(&redrive, &walk, with_copies)) return;
     } else if (with_copies) {

@@ -15,6 +15,7 @@
 #include "coord/primitive/queue/transitions/task_former.h"
 #include "coord/primitive/queue/transitions/task_overdue.h"
 #include "coord/primitive/queue/transitions/task_retention.h"
+#include "coord/primitive/queue/transitions/task_runs.h"
 
 static void lane_work(struct apply *apply, struct slice rest, bool deferred)
 {
@@ -137,6 +138,9 @@ void queue_deferred(struct apply *apply, struct slice tag)
         return;
     case WORK_FORMERS:
         formers_deferred(apply, rest);
+        return;
+    case WORK_SLOT:
+        runs_start_next(apply, rest);
         return;
     case WORK_CONTENTS:
         task_contents_deferred(apply, rest);

@@ -2,6 +2,7 @@
  *
  * A KEY_TASK_AFTER row is empty while it counts in the child's `needs`, and then has one byte, so that a parent
  * that dies, is redriven and finishes counts only once. The row is deleted when the child is terminal.
+ * A suspended child keeps its rows, which a redrive computes again.
  *
  *     KEY_QUEUE_PASS 'd' task -> empty; the task is done, and not all of its dependents have been visited */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_EDGE_H

@@ -46,6 +46,16 @@ uint64_t task_id_of(struct slice text)
     return text.size ? 0 : id;
 }
 
+/* The name of a queue may contain slashes. */
+uint64_t task_origin_parse(struct slice origin, struct slice *source)
+{
+    size_t size = origin.size;
+    while (size && origin.data[size - 1] != '/') size--;
+    CHECK(size);
+    *source = slice_of(origin.data, size - 1);
+    return task_id_of(slice_skip(origin, size));
+}
+
 struct slice task_path(struct apply *apply, const struct task *task)
 {
     return text_of(apply, SLICE("/queues/"), task->queue, SLICE("/tasks/"), task->id);

@@ -7,6 +7,8 @@
 struct slice task_tag(struct apply *apply, uint64_t id); /* Returns 8 bytes in the arena. */
 struct slice task_id_text(struct apply *apply, uint64_t id);
 uint64_t task_id_of(struct slice text); /* Returns 0 if the string is not a task ID. */
+/* Splits the origin of a dead letter, such as "mail/17", and returns the ID. */
+uint64_t task_origin_parse(struct slice origin, struct slice *source);
 struct slice task_path(struct apply *apply, const struct task *task);
 /* Returns the tag of a timer or of deferred work, in the arena. */
 struct slice queue_work_tag(struct apply *apply, enum queue_work work, struct slice rest);

@@ -6,12 +6,21 @@
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/task_row.h"
 
+static const struct field source_fields[] = {
+    FIELD(1, UINT, letter_source, deadline_ms, "deadline_ms"),
+    FIELD(2, CHOICE, letter_source, dedup, "dedup", .choices = dedup_choices),
+    FIELD(3, BOOL, letter_source, had_parents, "had_parents"),
+    FIELD(4, TEXT, letter_source, schedule, "schedule"),
+};
+static const struct record source_record = RECORD("letter_source_row", letter_source, source_fields);
+
 static const struct field body_fields[] = {
     FIELD(1, JSON, task_body, content.payload, "payload"),
     FIELD(2, LEASES, task_body, after, "after"),
     FIELD(3, TEXT, task_body, origin, "origin"),
     FIELD(4, BOOL, task_body, is_letter, "is_letter"),
     FIELD(5, JSON, task_body, content.headers, "headers", .level = 6),
+    FIELD(10, RECORD, task_body, source, "source", .record = &source_record, .level = 11),
     TASK_CONTENT_FIELDS(task_body, content) /* 50 to 59 */
 };
 const struct record task_body_record = RECORD("task_body_row", task_body, body_fields);
@@ -69,6 +78,13 @@ void task_body_peek(struct apply *apply, const struct task *task, struct task_bo
     body->origin = arena_copy(apply->arena, body->origin);
     budget_move(apply,
                 task_content_size(&body->content) / CHECKSUM_SPEEDUP + body->after.count * sizeof(uint64_t));
+}
+
+struct slice task_schedule_of(struct apply *apply, const struct task *task)
+{
+    struct task_body body;
+    task_body_peek(apply, task, &body);
+    return body.origin.size && !body.is_letter ? slice_skip(body.origin, 1) : (struct slice){0};
 }
 
 static void delete_row(struct apply *apply, enum key_kind kind, uint64_t id)

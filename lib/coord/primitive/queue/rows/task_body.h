@@ -12,6 +12,8 @@ void task_body(struct apply *apply, const struct task *task, struct task_body *b
 struct slice task_result(struct apply *apply, uint64_t id);
 /* Like task_body, but does not copy the content, which is valid only until the next put or delete. */
 void task_body_peek(struct apply *apply, const struct task *task, struct task_body *body);
+/* Returns the name of the schedule in the task's origin, or an empty slice. */
+struct slice task_schedule_of(struct apply *apply, const struct task *task);
 /* Deletes the body, the result and the long errors of a task that is being deleted, or defers that. */
 void task_delete_contents(struct apply *apply, const struct task *task);
 void task_contents_deferred(struct apply *apply, struct slice rest); /* Handles WORK_CONTENTS. */

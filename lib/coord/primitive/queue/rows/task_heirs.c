@@ -2,6 +2,7 @@
 
 #include "coord/background/work_turns.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/rows/schedule_slot.h"
 
 enum { ROW_WAITS = 'w', ROW_HEIR = WORK_HEIRS };
 
@@ -44,8 +45,10 @@ bool task_wait_remove(struct apply *apply, uint64_t id)
     uint64_t waits = rows_number(apply->rows, key_slice(&key));
     CHECK(waits);
     rows_set_number(apply->rows, key_slice(&key), waits - 1);
-    if (waits == 1) heirs_defer(apply, id);
-    return waits == 1;
+    if (waits > 1) return false;
+    heirs_defer(apply, id);
+    slot_note_stop(apply, id);
+    return true;
 }
 
 bool heir_exists(struct apply *apply, uint64_t source, uint64_t heir)
@@ -56,7 +59,7 @@ bool heir_exists(struct apply *apply, uint64_t source, uint64_t heir)
 
 void heir_add(struct apply *apply, const struct task *source, struct task *heir)
 {
-    if (!source->former_wait) return;
+    if (!source->former_wait || source->id > heir->id) return; /* A replacement can depend on a newer task. */
     heir->former_wait = source->former_wait;
     if (heir_exists(apply, source->id, heir->id)) return; /* The heir has been redriven and has died again. */
     struct key key = heir_key(source->id, heir->id);

@@ -77,6 +77,13 @@ static const struct field task_fields[] = {
     FIELD(70, UINT, task, bytes, "bytes", .level = 6),
     FIELD(90, LEASE, task, former_wait, "former_wait", .level = FORMER_LEVEL),
     FIELD(91, BOOL, task, blocks_key, "blocks_key", .level = FORMER_LEVEL),
+    FIELD(100, BOOL, task, suspended, "suspended", .level = 11),
+    FIELD(101, UINT, task, awaited, "awaited", .level = 11),
+    FIELD(102, UINT, task, key_order, "key_order", .level = 11),
+    FIELD(103, UINT, task, redriven_after, "redriven_after", .level = 11),
+    FIELD(104, LEASES, task, cancelled, "cancelled", .level = 11),
+    FIELD(105, TEXT, task, schedule, "schedule", .level = 11),
+    FIELD(106, UINT, task, slot, "slot", .level = 11),
 };
 static const struct record task_record = RECORD("task_row", task, task_fields);
 

@@ -9,6 +9,7 @@
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_add.h"
+#include "coord/primitive/queue/transitions/queue_dependencies.h"
 
 static bool may_use_dead_letter(const struct queue *queue)
 {
@@ -46,11 +47,13 @@ static void send_letter(struct queue *queue, struct task *task, const struct tas
                              .origin = arena_printf(apply->arena, "%.*s/%llu", SLICE_ARGS(queue->name),
                                                     (unsigned long long)task->id),
                              .is_letter = true,
+                             .had_parents = body->after.count,
                              .original = linked ? task : NULL};
     spec.options.dedup = DEDUP_OFF;
     enum outcome outcome = queue_enqueue(apply, queue->config.dead_letter, &spec, &made, &detail);
     if (outcome != OUTCOME_CREATED || !linked || !task_get(apply, task->id, &stored)) return;
     stored.copy = task->copy = task_id_of(made.id);
+    task->dependants = stored.dependants; /* The dispatch may have made a task wait for this one. */
     task_put(apply, &stored);
 }
 
@@ -66,6 +69,8 @@ void task_bury(struct queue *queue, struct task *task, enum dead_reason reason)
                        queue_work_tag(apply, WORK_LETTER, task_tag(apply, task->id)));
     bool letter = !task->letter_due && read_letter(queue, task, &scratch, &body);
     task->dead_reason = reason;
+    after_stop_awaiting(apply, task);
+    task->suspended = task->parents && rule_holds(apply, RULE_DEAD_SUSPENDED);
     task_enter(queue, task, TASK_DEAD);
     if (letter) send_letter(queue, task, &body);
     arena_free(&scratch);

@@ -37,6 +37,28 @@ static bool must_wait_for(struct apply *apply, uint64_t parent)
            task_delays_dependants(apply, &task);
 }
 
+static bool stays_held(struct apply *apply, const struct task *child, uint64_t parent)
+{
+    struct task task;
+    return !rule_holds(apply, RULE_DEAD_SUSPENDED) || !task_get(apply, parent, &task) ||
+           !after_is_met_by_copy(apply, child, &task);
+}
+
+/* A redrive of the parent reports these children, because it does not revive them. */
+static void note_cancelled(struct apply *apply, uint64_t parent, uint64_t child)
+{
+    enum { NOTED_MAX = 100 };
+    struct task task;
+    if (!rule_holds(apply, RULE_DEAD_SUSPENDED) || !task_get(apply, parent, &task) ||
+        task.state != TASK_DEAD || task.cancelled.count == NOTED_MAX)
+        return;
+    uint64_t *ids = arena_alloc(apply->arena, (task.cancelled.count + 1) * sizeof *ids);
+    if (task.cancelled.count) memcpy(ids, task.cancelled.items, task.cancelled.count * sizeof *ids);
+    ids[task.cancelled.count++] = child;
+    task.cancelled.items = ids;
+    task_put(apply, &task);
+}
+
 static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uint64_t id)
 {
     struct key edge = edge_key(parent, id);
@@ -45,14 +67,17 @@ static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uin
     CHECK(task_get(apply, id, &child));
     if (child.state != TASK_BLOCKED) return; /* It is terminal, and its edges will be deleted. */
     bool failed = task_has_failed(state);
-    if (failed && after_failed(apply, &child, state) == DEP_FAIL_HOLD) return;
+    if (failed && after_failed(apply, &child, state) == DEP_FAIL_HOLD && stays_held(apply, &child, parent))
+        return;
     queue_load(&queue, apply, child.queue);
-    if (task_is_overdue(apply, &child))
+    if (task_is_overdue(apply, &child)) {
         task_end_if_overdue(&queue, &child);
-    else if (failed && after_failed(apply, &child, state) == DEP_FAIL_CANCEL)
+    } else if (failed && after_failed(apply, &child, state) == DEP_FAIL_CANCEL) {
         task_cancel(&queue, &child, after_reason(apply, parent, state));
-    else if (!failed || !must_wait_for(apply, parent))
+        note_cancelled(apply, parent, id);
+    } else if (!failed || !must_wait_for(apply, parent)) {
         fulfil(&queue, &child, &edge);
+    }
     queue_hand_out(&queue);
     queue_save(&queue);
 }

@@ -50,7 +50,13 @@ static bool follows_older_dependants(struct apply *apply, const struct task *chi
 
 bool task_delays_dependants(const struct apply *apply, const struct task *task)
 {
-    return task->former_wait || (task->needs && rule_holds(apply, RULE_FORMER_HOLDERS));
+    return task->former_wait || (task->needs && !task->suspended && rule_holds(apply, RULE_FORMER_HOLDERS));
+}
+
+bool after_is_met_by_copy(const struct apply *apply, const struct task *child, const struct task *parent)
+{
+    return child->on_dep_fail == DEP_FAIL_HOLD && parent->copy_completed &&
+           rule_holds(apply, RULE_DEAD_SUSPENDED);
 }
 
 void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_t *state)
@@ -60,13 +66,28 @@ void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_
     CHECK(task_get(apply, parent, &task));
     bool fulfilled = task.state == TASK_DONE && !follows_older_dependants(apply, child, &task);
     if (task_has_failed(task.state))
-        fulfilled = child->on_dep_fail == DEP_FAIL_RUN && !task_delays_dependants(apply, &task);
+        fulfilled = (child->on_dep_fail == DEP_FAIL_RUN || after_is_met_by_copy(apply, child, &task)) &&
+                    !task_delays_dependants(apply, &task);
     rows_put(apply->rows, key_slice(&key), fulfilled ? SLICE("+") : slice_of(NULL, 0));
     task.dependants++;
     task_put(apply, &task);
     child->parents++;
     child->needs += !fulfilled;
     *state = task.state;
+}
+
+void after_await(struct apply *apply, struct task *child, uint64_t ancestor)
+{
+    struct key key = edge_key(ancestor, child->id);
+    uint64_t state;
+    if (rows_has(apply->rows, key_slice(&key))) {
+        rows_put(apply->rows, key_slice(&key), slice_of(NULL, 0));
+        child->needs++;
+    } else {
+        child->awaited = ancestor;
+        after_add(apply, child, ancestor, &state);
+    }
+    CHECK(child->needs == 1);
 }
 
 bool after_known(struct apply *apply, const struct task *child, struct list *parents)
@@ -141,10 +162,32 @@ static void let_go(struct apply *apply, struct task *child, uint64_t parent)
     task_put(apply, &task);
 }
 
+void after_stop_awaiting(struct apply *apply, struct task *child)
+{
+    if (child->awaited) let_go(apply, child, child->awaited);
+    child->awaited = 0;
+}
+
+uint64_t dependants_let_dead_go(struct apply *apply, uint64_t parent)
+{
+    struct key from = key_numbered(KEY_TASK_AFTER, parent);
+    const size_t head = from.size;
+    struct task child;
+    uint64_t count = 0;
+    for (uint64_t id; count < thresholds.task_step && queue_next_id(apply, &from, head, &id); count++) {
+        CHECK(task_get(apply, id, &child));
+        if (!child.suspended) break;
+        let_go(apply, &child, parent);
+        task_put(apply, &child);
+    }
+    return count;
+}
+
 /* Releases at most `max` parents, beginning at position `from`. Returns true if that reached the last one. */
 static bool let_some_go(struct apply *apply, struct task *child, uint64_t from, uint64_t max)
 {
     struct task_body body;
+    after_stop_awaiting(apply, child);
     task_body_peek(apply, child, &body);
     const uint64_t *parents = body.after.items;
     uint64_t end = from + max < body.after.count ? from + max : body.after.count;
@@ -164,6 +207,7 @@ static bool let_some_go_late(struct apply *apply, struct task *child, uint64_t f
 
 void parents_let_all_go(struct apply *apply, struct task *task)
 {
+    if (task->suspended) budget_move(apply, task->parents * MOVED_INSPECTED);
     CHECK(let_some_go_late(apply, task, 0, UINT32_MAX));
 }
 
@@ -188,6 +232,7 @@ void parents_deferred(struct apply *apply, struct slice rest)
     struct task child;
     CHECK(take_u64be(&rest, &id) && take_u64be(&rest, &from));
     if (!task_get(apply, id, &child) || !child.parents) return;
+    if (child.suspended || (!task_is_terminal(child.state) && rule_holds(apply, RULE_DEAD_SUSPENDED))) return;
     apply->steps += child.parents;
     if (!let_some_go_late(apply, &child, from, thresholds.task_step))
         want_parents(apply, &child, from + thresholds.task_step);

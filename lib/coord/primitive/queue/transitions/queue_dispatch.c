@@ -129,6 +129,10 @@ static enum share_end share_round(struct sharing *sharing, bool *full)
         if (!task_pick_next(queue, sharing->without_suspects, &next.pick, &later))
             return later ? SHARE_LATER : SHARE_DONE;
         if (has_done_enough(queue->apply)) return SHARE_LATER;
+        if (task_hold_back(queue, &next.pick.task)) {
+            queue->apply->queue.tasks_shared++;
+            continue;
+        }
         next.bytes = task_show(queue->apply, &next.pick.task, &next.shown);
         struct share *share = sharing_choose(sharing, next.pick.suspect, next.bytes);
         if (!share && next.pick.suspect) skip_suspects(sharing);

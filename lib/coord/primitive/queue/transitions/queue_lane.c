@@ -335,6 +335,24 @@ void lane_give_back(struct queue *queue, struct task *task, bool keep_group)
     }
 }
 
+/* With dedup=waiting, a newer task may wait for the key's only slot. Keeping that slot without the group's could
+ * deadlock, and a retry that has a slot does not wait for the key's rate. */
+static bool retry_keeps_key(struct queue *queue, const struct task *task)
+{
+    if (!task->holds_key || task->dedup != DEDUP_WAITING || queue->config.key_concurrency != 1 ||
+        queue->config.key_rate || !rule_holds(queue->apply, RULE_NEWEST_OF_KEY))
+        return false;
+    return !task->group.size || (task->holds_group && queue_blocks_group(queue));
+}
+
+void lane_keep_for_retry(struct queue *queue, struct task *task)
+{
+    if (retry_keeps_key(queue, task))
+        lane_keep(queue, task);
+    else
+        lane_give_back(queue, task, queue_blocks_group(queue));
+}
+
 void lane_keep(struct queue *queue, struct task *task)
 {
     bool crowded = task->holds_key && is_crowded(queue, LANE_KEY, task->key);
@@ -402,6 +420,22 @@ static void line_up(struct queue *queue, struct task *task)
     advance(&lane);
 }
 
+/* With group_on_fail=skip, a retry has lost its position. */
+bool lane_give_way(struct queue *queue, struct task *task)
+{
+    struct task older;
+    uint64_t id;
+    if (queue->config.group_concurrency != 1 || !rule_holds(queue->apply, RULE_GROUP_ORDER_HOLDS))
+        return false;
+    struct key from = lane_waiting_key(queue->name, LANE_GROUP, task->group);
+    if (!queue_next_id(queue->apply, &from, from.size, &id) || id > task->id) return false;
+    CHECK(task_get(queue->apply, id, &older));
+    if (!queue_blocks_group(queue) && older.attempts > older.redriven_after) return false;
+    line_up(queue, task);
+    queue->changed = true;
+    return true;
+}
+
 /* By claimed tasks a limit may be passed; nobody else gets through until there is room again. */
 void lane_renew(struct queue *queue, struct task *task)
 {
@@ -411,8 +445,9 @@ void lane_renew(struct queue *queue, struct task *task)
         if (!task->holds_group) hold_claimed(queue, task, LANE_GROUP, task->group);
         if (!task->holds_key) hold_claimed(queue, task, LANE_KEY, task->key);
         task_put(queue->apply, task);
-    } else if (task->state == TASK_SCHEDULED && task->holds_group && !queue_blocks_group(queue)) {
-        lane_give_back(queue, task, false);
+    } else if (task->state == TASK_SCHEDULED &&
+               (task->holds_key || (task->holds_group && !queue_blocks_group(queue)))) {
+        lane_give_back(queue, task, queue_blocks_group(queue));
         task_put(queue->apply, task);
     }
 }

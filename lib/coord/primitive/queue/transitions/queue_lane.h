@@ -24,6 +24,11 @@ void lane_leave(struct queue *queue, struct task *task);
 /* Releases the task's slots, so that other tasks can proceed. With keep_group, a failing task at the head
  * of its group keeps the group's slot and so continues to block the group. */
 void lane_give_back(struct queue *queue, struct task *task, bool keep_group);
+/* Releases the slots of a task whose attempt has ended, except for those that keep its retry in order. */
+void lane_keep_for_retry(struct queue *queue, struct task *task);
+/* Passes the slot of an ordered group from a task in KEY_READY to an older one that waits for it. Returns false if
+ * there is none. Otherwise the task is stored, and the caller's copy is stale. */
+bool lane_give_way(struct queue *queue, struct task *task);
 /* Returns how long the lane's rate delays a task that has kept its slot and is about to become ready
  * again. */
 uint64_t lane_rate_wait_ms(struct queue *queue, const struct task *task, enum lane_kind kind);

@@ -18,61 +18,139 @@
 #include "coord/primitive/queue/transitions/task_attempt.h"
 #include "coord/primitive/queue/transitions/task_key.h"
 #include "coord/primitive/queue/transitions/task_retention.h"
+#include "coord/primitive/queue/rows/key_history.h"
+#include "coord/primitive/queue/transitions/task_ancestors.h"
 
-/* Returns false if the task needs its deduplication key, and another task owns that. */
-static bool take_key(struct queue *queue, struct task *task)
+/* --- the result --- */
+
+/* Returns false, so that a caller can return this. */
+static bool keep(struct redrive *redrive, enum kept_reason reason)
 {
+    redrive->reason = reason;
+    return false;
+}
+
+static void append(struct apply *apply, struct list *list, const void *item, size_t size)
+{
+    if (list->count == QUEUE_MANY_MAX || !rule_holds(apply, RULE_DEAD_SUSPENDED)) return;
+    if (!list->count) list->items = arena_alloc(apply->arena, QUEUE_MANY_MAX * size);
+    memcpy((char *)list->items + list->count++ * size, item, size);
+}
+
+void redrive_count(struct redrive *redrive, const struct task *task, bool redriven)
+{
+    struct apply *apply = redrive->queue->apply;
+    redrive->result->count += redriven;
+    if (redriven) return;
+    struct kept_task kept = {task_id_text(apply, task->id), redrive->reason};
+    redrive->result->kept++;
+    append(apply, &redrive->result->kept_tasks, &kept, sizeof kept);
+}
+
+static void report_cancelled(struct redrive *redrive, struct task *task)
+{
+    struct apply *apply = redrive->queue->apply;
+    for (size_t i = 0; i < task->cancelled.count; i++) {
+        struct slice id = task_id_text(apply, ((const uint64_t *)task->cancelled.items)[i]);
+        append(apply, &redrive->result->cancelled, &id, sizeof id);
+    }
+    task->cancelled = (struct list){0};
+}
+
+/* --- tasks of the queue itself --- */
+
+/* Returns whether the redrive keeps a task that it could run only under other conditions than it was enqueued with. */
+static bool is_careful(const struct redrive *redrive)
+{
+    return !redrive->force && rule_holds(redrive->queue->apply, RULE_DEAD_SUSPENDED);
+}
+
+static struct list parents_of(struct apply *apply, const struct task *task)
+{
+    struct task_body body;
+    task_body_peek(apply, task, &body);
+    return body.after;
+}
+
+/* Lists the parents for which the task must wait again. Returns false if it must stay dead because of one. */
+static bool needs_again(struct redrive *redrive, const struct task *task, struct list *parents)
+{
+    struct apply *apply = redrive->queue->apply;
+    *parents = (struct list){0};
+    if (task->schedule.size || !rule_holds(apply, RULE_NEEDED_AGAIN)) return true;
+    if (task->attempts && !rule_holds(apply, RULE_DEAD_SUSPENDED)) return true;
+    bool may_run = after_known(apply, task, parents);
+    *redrive->looked += parents->count;
+    if (!may_run) return keep(redrive, KEPT_DEPENDENCY_FAILED);
+    return !is_careful(redrive) || parents->count == parents_of(apply, task).count ||
+           keep(redrive, KEPT_DEPENDENCY_DELETED);
+}
+
+/* Returns false if the task must stay dead because of its key. It runs without the key if the owner waits for it. */
+static bool take_key(struct redrive *redrive, struct queue *queue, struct task *task)
+{
+    struct apply *apply = queue->apply;
     struct task owner;
     if (!task->key.size || task->dedup == DEDUP_OFF) return true;
-    if (task_key_owner(queue, task->key, &owner) && !task_gives_key_up(queue->apply, &owner)) return false;
-    task_take_key(queue, task);
+    if (!redrive->force && task_is_outdated(apply, task)) return keep(redrive, KEPT_SUPERSEDED);
+    if (task_key_owner(queue, task->key, &owner) && !task_gives_key_up(apply, &owner)) {
+        bool waits = owner.state == TASK_BLOCKED && rule_holds(apply, RULE_NEWEST_OF_KEY) &&
+                     ancestors_include(apply, parents_of(apply, &owner), task);
+        if (!waits) return keep(redrive, KEPT_KEY_HELD);
+    } else {
+        if (!task->key_order && is_careful(redrive)) return keep(redrive, KEPT_UNKNOWN_HISTORY);
+        task_take_key(queue, task);
+    }
+    key_history_force(apply, task);
     return true;
 }
 
-/* Ends the backoff of a task that waits for a retry. The task keeps its counts. */
-static void try_now(struct queue *queue, struct task *task, struct many_result *result)
+static bool is_late(const struct redrive *redrive, uint64_t deadline_ms)
 {
-    if (!task->attempts || lane_rate_wait_ms(queue, task, LANE_GROUP) ||
-        !rule_holds(queue->apply, RULE_RETRIES_NOW))
-        return;
-    task_enter(queue, task, TASK_READY);
-    result->count++;
+    return deadline_ms && deadline_ms <= redrive->queue->apply->time_ms && is_careful(redrive);
 }
 
-/* Lists the parents of a task that died before its first attempt, because it must wait for them again. Returns
- * false if one of them has failed. Adds the number of inspected parents to *looked. */
-static bool needs_again(struct apply *apply, const struct task *task, struct list *parents, uint64_t *looked)
+static void clear_start(const struct apply *apply, struct task *task)
 {
-    *parents = (struct list){0};
-    if (task->attempts || !rule_holds(apply, RULE_NEEDED_AGAIN)) return true;
-    bool in_vain = !after_known(apply, task, parents);
-    *looked += parents->count;
-    return !in_vain;
+    if (rule_holds(apply, RULE_DEAD_SUSPENDED)) task->not_before_ms = 0;
 }
 
-/* Makes a dead task ready, or blocked, with a new retry budget. Returns false if it must stay dead. */
-static bool task_revive(struct queue *queue, struct task *task, uint64_t *looked)
+/* Admits a dead task again, with a new retry budget. Returns false if it must stay dead. */
+static bool task_revive(struct redrive *redrive, struct queue *queue, struct task *task)
 {
+    struct apply *apply = queue->apply;
     struct list parents;
     uint64_t state;
-    if (queue->row.deleting || task->parents || !needs_again(queue->apply, task, &parents, looked) ||
-        !take_key(queue, task))
-        return false;
+    if (queue->row.deleting) return keep(redrive, KEPT_QUEUE_CLOSED);
+    if (task->parents && !task->suspended) return keep(redrive, KEPT_UNKNOWN_HISTORY);
+    if (task->cancel_ms && is_careful(redrive)) return keep(redrive, KEPT_CANCELLED);
+    if (rule_holds(apply, RULE_SCHEDULE_SLOT)) task->schedule = task_schedule_of(apply, task);
+    if (!needs_again(redrive, task, &parents)) return false;
+    if (is_late(redrive, task->deadline_ms)) return keep(redrive, KEPT_DEADLINE);
+    if (!take_key(redrive, queue, task)) return false;
+    if (task->parents) parents_let_all_go(apply, task);
+    task->suspended = false;
     for (size_t i = 0; i < parents.count; i++)
-        after_add(queue->apply, task, ((const uint64_t *)parents.items)[i], &state);
-    if (task->deadline_ms <= queue->apply->time_ms) task->deadline_ms = 0;
+        after_add(apply, task, ((const uint64_t *)parents.items)[i], &state);
+    if (task->deadline_ms <= apply->time_ms) task->deadline_ms = 0;
     task->failures = task->losses = task->doubts = task->expires_ms = task->copy = 0;
     if (!task->original) task->dead_reason = 0;
     task->copy_completed = false;
-    task_enter(queue, task, task->needs ? TASK_BLOCKED : TASK_READY);
+    task->redriven_after = task->attempts;
+    if (task->attempts) clear_start(apply, task);
+    report_cancelled(redrive, task);
+    task_enter(queue, task, TASK_READY);
     return true;
 }
 
-void redrive_count(struct many_result *result, bool redriven)
+void redrive_start_now(struct redrive *redrive, struct task *task)
 {
-    result->count += redriven;
-    result->kept += !redriven;
+    clear_start(redrive->queue->apply, task);
+    task_enter(redrive->queue, task, TASK_READY);
+    redrive->result->count++;
 }
+
+/* --- dead-letter copies --- */
 
 bool dead_letter_is_target(struct queue *queue)
 {
@@ -89,23 +167,13 @@ bool dead_letter_is_target(struct queue *queue)
     return body.is_letter;
 }
 
-/* Splits an origin such as "mail/17". The name of a queue may contain slashes. */
-static uint64_t parse_origin(struct slice origin, struct slice *source)
-{
-    size_t size = origin.size;
-    while (size && origin.data[size - 1] != '/') size--;
-    CHECK(size);
-    *source = slice_of(origin.data, size - 1);
-    return task_id_of(slice_skip(origin, size));
-}
-
 struct slice dead_letter_source(struct redrive *redrive, const struct task *task)
 {
     struct slice source = {0};
     struct task_body body;
     task_body_peek(redrive->queue->apply, task, &body);
     *redrive->looked += task_content_size(&body.content) / BUDGET_BYTES;
-    if (body.is_letter) parse_origin(body.origin, &source);
+    if (body.is_letter) task_origin_parse(body.origin, &source);
     return source;
 }
 
@@ -153,23 +221,60 @@ static bool dead_letter_redrive_original(struct redrive *redrive, struct task *t
     struct task copy;
     bool has_copy = task_get(redrive->queue->apply, task->copy, &copy) &&
                     (!task_is_terminal(copy.state) || copy.state == TASK_DEAD);
-    if (task->copy_completed && !redrive->force) return false;
-    if (has_copy && copy.state == TASK_CLAIMED) return false;
-    if (copy_may_still_run(redrive->queue->apply, task->id, task->copy)) return false;
-    if (!task_revive(redrive->queue, task, redrive->looked)) return false;
+    if (task->copy_completed && !redrive->force) {
+        /* This releases the tasks that were held for it when its copy was completed below that rule. */
+        if (rule_holds(redrive->queue->apply, RULE_DEAD_SUSPENDED))
+            dependants_emit(redrive->queue->apply, task);
+        return keep(redrive, KEPT_COPY_COMPLETED);
+    }
+    if ((has_copy && copy.state == TASK_CLAIMED) ||
+        copy_may_still_run(redrive->queue->apply, task->id, task->copy))
+        return keep(redrive, KEPT_COPY_CLAIMED);
+    if (!task_revive(redrive, redrive->queue, task)) return false;
     if (has_copy) cancel_copy(other_queue(redrive, copy.queue), copy.id, false);
     return true;
 }
 
+/* Returns whether a copy can take the place of its deleted original. */
+static bool may_replace_original(struct redrive *redrive, const struct task *copy,
+                                 const struct letter_source *source)
+{
+    /* The original of an unlinked copy may have been redriven and completed before it was deleted. */
+    if (!copy->original && !redrive->force) return keep(redrive, KEPT_UNKNOWN_HISTORY);
+    if (copy->former_wait) return keep(redrive, KEPT_COPY_CLAIMED);
+    if (!is_careful(redrive)) return true;
+    if (!source || (copy->key.size && source->dedup != DEDUP_OFF && !copy->key_order))
+        return keep(redrive, KEPT_UNKNOWN_HISTORY);
+    if (source->had_parents) return keep(redrive, KEPT_DEPENDENCY_DELETED);
+    if (is_late(redrive, source->deadline_ms)) return keep(redrive, KEPT_DEADLINE);
+    return !task_is_outdated(redrive->queue->apply, copy) || keep(redrive, KEPT_SUPERSEDED);
+}
+
+static void inherit_conditions(struct apply *apply, const struct letter_source *source,
+                               struct task_spec *spec)
+{
+    spec->options.dedup = source->dedup;
+    if (source->deadline_ms > apply->time_ms)
+        spec->options.deadline_ms = source->deadline_ms - apply->time_ms;
+    spec->schedule = source->schedule;
+    if (source->schedule.size)
+        spec->origin = arena_printf(apply->arena, "@%.*s", SLICE_ARGS(source->schedule));
+}
+
 /* Replaces an original that has been purged, or deleted after its retention period. */
-static bool enqueue_again(struct queue *source, const struct task *copy, const struct task_body *body)
+static bool enqueue_again(struct redrive *redrive, struct queue *source, const struct task *copy,
+                          const struct task_body *body)
 {
     struct enqueued made;
     struct slice detail;
     struct task_spec spec = {.options = dead_letter_options(copy, body),
                              .moved_from = task_is_needed(copy) ? (struct slice){0} : copy->queue};
     spec.options.duplicate = DUPLICATE_REJECT;
-    return source->exists && queue_add(source, &spec, &made, &detail) == OUTCOME_CREATED;
+    if (body->source) inherit_conditions(source->apply, body->source, &spec);
+    enum outcome outcome =
+        source->exists ? queue_add(source, &spec, &made, &detail) : OUTCOME_QUEUE_NOT_FOUND;
+    return outcome == OUTCOME_CREATED ||
+           keep(redrive, outcome == OUTCOME_TASK_DUPLICATE ? KEPT_KEY_HELD : KEPT_QUEUE_CLOSED);
 }
 
 bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy)
@@ -178,32 +283,33 @@ bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy)
     struct task_body body;
     struct task original;
     struct slice name;
-    if (copy->state == TASK_CLAIMED) return false;
+    if (copy->state == TASK_CLAIMED) return keep(redrive, KEPT_COPY_CLAIMED);
     task_body(apply, copy, &body);
-    uint64_t id = parse_origin(body.origin, &name);
-    if (copy_may_still_run(apply, id, copy->id)) return false;
+    uint64_t id = task_origin_parse(body.origin, &name);
+    if (copy_may_still_run(apply, id, copy->id)) return keep(redrive, KEPT_COPY_CLAIMED);
     struct queue *source = other_queue(redrive, name);
     if (!task_get(apply, id, &original)) {
-        /* The original of an unlinked copy may have been redriven and completed before it was deleted. */
-        if (!copy->original && !redrive->force) return false;
-        if (copy->former_wait || !enqueue_again(source, copy, &body)) return false;
+        if (!may_replace_original(redrive, copy, body.source) || !enqueue_again(redrive, source, copy, &body))
+            return false;
         cancel_copy(redrive->queue, copy->id, true);
         return true;
     }
     if (original.state == TASK_DEAD && (!original.copy || original.copy == copy->id)) {
-        if (!task_revive(source, &original, redrive->looked)) return false;
+        if (!task_revive(redrive, source, &original)) return false;
     }
     /* In any other case, the original was redriven before level 5, and the copy is merely left over. */
     cancel_copy(redrive->queue, copy->id, false);
     return true;
 }
 
-void redrive_in_place(struct redrive *redrive, struct task *task, struct many_result *result)
+void redrive_in_place(struct redrive *redrive, struct task *task)
 {
-    if (task->state == TASK_SCHEDULED)
-        try_now(redrive->queue, task, result);
-    else
-        redrive_count(result, dead_letter_redrive_original(redrive, task));
+    struct queue *queue = redrive->queue;
+    if (task->state != TASK_SCHEDULED)
+        redrive_count(redrive, task, dead_letter_redrive_original(redrive, task));
+    else if (task->attempts && !lane_rate_wait_ms(queue, task, LANE_GROUP) &&
+             rule_holds(queue->apply, RULE_RETRIES_NOW))
+        redrive_start_now(redrive, task);
 }
 
 /* Returning a copy redrives a task of the source queue, so it needs the same right as a redrive there. */

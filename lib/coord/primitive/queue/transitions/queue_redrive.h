@@ -9,12 +9,16 @@ struct redrive {
     struct queue *queue; /* The queue that the request names. */
     struct queue other;  /* The source or dead-letter queue of the latest task, if `apply` is set. */
     uint64_t *looked;    /* Counts the inspected rows. */
-    bool force;          /* Redrives tasks even if their work may have been completed already. */
+    bool force;          /* Redrives tasks even if their work may be done, outdated or too late. */
+    struct many_result *result;
+    enum kept_reason reason; /* Why the latest task was kept. */
 };
 
 /* Redrives a dead or scheduled task within its own queue. */
-void redrive_in_place(struct redrive *redrive, struct task *task, struct many_result *result);
-void redrive_count(struct many_result *result, bool redriven);
+void redrive_in_place(struct redrive *redrive, struct task *task);
+/* Ends the delay or the backoff of a scheduled task. */
+void redrive_start_now(struct redrive *redrive, struct task *task);
+void redrive_count(struct redrive *redrive, const struct task *task, bool redriven);
 /* Returns false after responding that the caller may not return copies to this queue. */
 bool redrive_may_return_to(struct apply *apply, struct slice source);
 /* Returns whether the queue has received copies, so that a redrive must inspect its waiting tasks. */

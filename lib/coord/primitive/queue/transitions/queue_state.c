@@ -15,6 +15,9 @@
 #include "coord/primitive/queue/transitions/queue_ready.h"
 #include "coord/primitive/queue/transitions/task_key.h"
 #include "coord/primitive/queue/transitions/task_retention.h"
+#include "coord/primitive/queue/rows/key_history.h"
+#include "coord/primitive/queue/rows/schedule_slot.h"
+#include "coord/primitive/queue/transitions/task_admit.h"
 
 static void depart(struct queue *queue, struct task *task)
 {
@@ -68,6 +71,8 @@ static void arrive(struct queue *queue, struct task *task, enum task_state state
         if (!back) task->rank = task_rank(queue, task, apply->time_ms);
         lane_enter(queue, task);
     }
+    if (task->key.size) key_history_note_state(apply, task);
+    if (task->schedule.size) slot_note_state(apply, task);
     if (task->owns_key &&
         (task_is_terminal(state) || (state == TASK_CLAIMED && task->dedup == DEDUP_WAITING)))
         task_free_key(task, apply);
@@ -82,7 +87,7 @@ static void settle(struct queue *queue, struct task *task)
 {
     if (task->state == TASK_CLAIMED) lane_claimed(queue, task);
     if (!task_is_terminal(task->state)) return;
-    if (task->parents) parents_let_go(queue->apply, task);
+    if (task->parents && !task->suspended) parents_let_go(queue->apply, task);
     if (task->dependants) dependants_emit(queue->apply, task);
     queue_want_sweep(queue);
     if (!queue->in_batch || task->state != TASK_DONE)
@@ -109,6 +114,7 @@ void task_begin(struct queue *queue, struct task *task, const struct task_body *
     queue->row.enqueued++;
     queue_now(queue)->enqueued++;
     if (state == TASK_READY) state = task_start_in_order(queue, task);
+    if (state == TASK_READY) state = task_admit(queue->apply, task);
     arrive(queue, task, state, false);
     settle(queue, task);
 }
@@ -116,13 +122,39 @@ void task_begin(struct queue *queue, struct task *task, const struct task_body *
 void task_enter(struct queue *queue, struct task *task, enum task_state state)
 {
     bool was_claimed = task->state == TASK_CLAIMED, is_put_off = task->state == TASK_READY;
+    if (state == TASK_READY) state = task_admit(queue->apply, task);
     depart(queue, task);
-    if (task_is_terminal(state) || (is_put_off && state == TASK_SCHEDULED))
+    if (task_is_terminal(state) || state == TASK_BLOCKED || (is_put_off && state == TASK_SCHEDULED))
         lane_give_back(queue, task, false);
     else if (was_claimed)
-        lane_give_back(queue, task, queue_blocks_group(queue));
+        lane_keep_for_retry(queue, task);
     arrive(queue, task, state, false);
     settle(queue, task);
+}
+
+void task_begin_again(struct queue *queue, struct task *task, struct slice group, enum task_state state)
+{
+    depart(queue, task);
+    lane_give_back(queue, task, false);
+    task->group = group;
+    if (state == TASK_READY) state = task_start_in_order(queue, task);
+    if (state == TASK_READY) state = task_admit(queue->apply, task);
+    arrive(queue, task, state, false);
+    settle(queue, task);
+}
+
+bool task_hold_back(struct queue *queue, struct task *task)
+{
+    if (task->holds_group && lane_give_way(queue, task)) return true;
+    if (!task_has_conditions(task)) return false;
+    bool was_aside = task->slot == SLOT_ASIDE;
+    if (was_aside) task->slot = SLOT_NONE;
+    enum task_state state = task_admit(queue->apply, task);
+    if (state != TASK_READY)
+        task_enter(queue, task, state);
+    else if (was_aside)
+        task_put(queue->apply, task);
+    return state != TASK_READY;
 }
 
 void task_return(struct queue *queue, struct task *task)

@@ -18,6 +18,8 @@
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
 #include "coord/primitive/queue/transitions/task_key.h"
+#include "coord/primitive/queue/rows/key_history.h"
+#include "coord/primitive/queue/transitions/task_ancestors.h"
 
 /* --- keys --- */
 
@@ -51,12 +53,38 @@ static void set_limits(const struct queue *queue, const struct task_options *opt
     task->max_losses = options->max_losses;
 }
 
+/* Returns the reason to cancel the task if one of its parents has already failed, or an empty slice. */
+static struct slice add_parents(struct apply *apply, struct task *task, struct list parents)
+{
+    const uint64_t *ids = parents.items;
+    struct slice reason = {0};
+    for (size_t i = 0; i < parents.count; i++) {
+        uint64_t state;
+        after_add(apply, task, ids[i], &state);
+        if (task_has_failed(state) && after_failed(apply, task, state) == DEP_FAIL_CANCEL && !reason.size)
+            reason = after_reason(apply, ids[i], state);
+    }
+    return reason;
+}
+
+static enum task_state first_state(const struct apply *apply, const struct task *task)
+{
+    if (task->needs) return TASK_BLOCKED;
+    return task_is_to_come(apply, task) ? TASK_SCHEDULED : TASK_READY;
+}
+
 /* --- duplicates --- */
+
+static bool sets_start(const struct queue *queue, const struct task_options *options)
+{
+    return starts_ms(queue, options) ||
+           (options->explicit_delay && rule_holds(queue->apply, RULE_ZERO_IS_ZERO));
+}
 
 /* The start time stays unless the request sets one. Below level 3, a ready task always stays ready. */
 static void replace_start(struct queue *queue, const struct task_options *options, struct task *task)
 {
-    if (task->attempts || !starts_ms(queue, options)) return;
+    if (task->attempts || !sets_start(queue, options)) return;
     if (task->state != TASK_READY || rule_holds(queue->apply, RULE_REPLACED_TASKS))
         set_start(queue, options, task);
 }
@@ -65,8 +93,9 @@ static void replace_start(struct queue *queue, const struct task_options *option
 static bool would_be_late(struct queue *queue, const struct task_options *options, const struct task *task)
 {
     uint64_t deadline_ms = queue->apply->time_ms + options->deadline_ms;
-    return options->deadline_ms && !starts_ms(queue, options) && task->state == TASK_SCHEDULED &&
-           !task->attempts &&
+    bool waits = task->state == TASK_SCHEDULED || (task->state == TASK_BLOCKED && task->not_before_ms &&
+                                                   rule_holds(queue->apply, RULE_REPLACEMENTS_NEW));
+    return options->deadline_ms && !sets_start(queue, options) && waits && !task->attempts &&
            task->not_before_ms - (task->by_wall_time ? wall_time_ahead_ms(queue->apply->rows) : 0) >=
                deadline_ms &&
            rule_holds(queue->apply, RULE_REPLACED_DEADLINE);
@@ -108,25 +137,81 @@ static void start_replaced(struct queue *queue, struct task *task, const struct 
     store_replaced(queue, task);
 }
 
-/* The task keeps its ID, its dependencies, and its position among the tasks of its priority. If it has been
- * attempted, it also keeps its start time. */
-static void replace(struct queue *queue, const struct task_spec *spec, struct task *task)
+/* The token stays, because it must increase, and so does the wait for a former worker. */
+static void forget_attempts(struct queue *queue, struct task *task)
+{
+    if (!task->attempts && !task->history.count) return;
+    if (task->attempts) task->not_before_ms = task->expires_ms = 0;
+    if (task->long_errors) task_delete_errors(queue->apply, task->id);
+    task_usage_set_errors(queue, task, 0);
+    task->attempts = task->failures = task->losses = task->releases = task->doubts = task->lost_ms = 0;
+    task->long_error = task->long_errors = task->redriven_after = 0;
+    task->worker = task->progress = task->error = (struct slice){0};
+    task->history = (struct list){0};
+}
+
+/* `parents` is empty if they stay. */
+static void replace_body(struct queue *queue, const struct task_spec *spec, struct list parents,
+                         struct task *task)
 {
     struct apply *apply = queue->apply;
-    const struct task before = *task;
     struct task_body body;
     task_body_peek(apply, task, &body);
     budget_move(apply, task_content_size(&body.content));
     body.content = spec->options.content;
-    body.origin = spec->origin;
+    if (parents.count) body.after = parents;
+    if (!rule_holds(apply, RULE_REPLACEMENTS_NEW)) body.origin = spec->origin;
     task_put_body(apply, task, &body);
     task_usage_set_body(queue, task, &body);
+}
+
+/* Returns the parents of a task that depends on them anew, or none if its dependencies stay as they are. */
+static struct list parents_to_set(struct apply *apply, const struct task_options *options,
+                                  struct list parents, const struct task *task)
+{
+    if (!rule_holds(apply, RULE_REPLACEMENTS_NEW)) return (struct list){0};
+    if (parents.count || !options->on_dep_fail || !task->parents) return parents;
+    struct task runs_anyway = *task;
+    runs_anyway.on_dep_fail = DEP_FAIL_RUN;
+    CHECK(after_known(apply, &runs_anyway, &parents));
+    return parents;
+}
+
+/* Gives the task another group or other parents, or ends its backoff. It loses its position. */
+static void replace_anew(struct queue *queue, const struct task_options *options, struct list parents,
+                         struct task *task)
+{
+    uint64_t state_before = task->state;
+    if (parents.count) task->on_dep_fail = options->on_dep_fail ? options->on_dep_fail : DEP_FAIL_CANCEL;
+    struct slice over = add_parents(queue->apply, task, parents);
+    task->expires_ms = 0;
+    task_begin_again(queue, task, options->group.size ? options->group : task->group,
+                     first_state(queue->apply, task));
+    if (task->state == state_before) task_emit(queue, task, QUEUE_TASK_REPLACED);
+    if (over.size) task_cancel(queue, task, over);
+}
+
+/* The task keeps its ID and, if it can, its position among the tasks of its priority. Below RULE_REPLACEMENTS_NEW, it
+ * also keeps its group, its dependencies and what its attempts have left. */
+static void replace(struct queue *queue, const struct task_spec *spec, struct list parents, struct task *task)
+{
+    struct apply *apply = queue->apply;
+    const struct task before = *task;
+    bool is_new = rule_holds(apply, RULE_REPLACEMENTS_NEW);
+    bool changes_group = spec->options.group.size && !slice_equal(spec->options.group, task->group);
+    parents = parents_to_set(apply, &spec->options, parents, task);
+    if (parents.count && task->parents) parents_let_all_go(apply, task);
+    if (is_new) forget_attempts(queue, task);
+    key_history_renew(apply, task);
+    replace_body(queue, spec, parents, task);
     set_limits(queue, &spec->options, task);
     if (rule_holds(apply, RULE_REPLACED_DEDUP)) task->dedup = dedup_of(queue, &spec->options);
     if (task->state == TASK_READY || task->expires_ms)
         task->expires_ms = task->ttl_ms ? apply->time_ms + task->ttl_ms : 0;
     replace_start(queue, &spec->options, task);
-    if (task->state == TASK_SCHEDULED && !task_is_to_come(apply, task))
+    if (is_new && (parents.count || changes_group || (before.attempts && task->state == TASK_SCHEDULED)))
+        replace_anew(queue, &spec->options, parents, task);
+    else if (task->state == TASK_SCHEDULED && !task_is_to_come(apply, task))
         start_replaced(queue, task, &before);
     else if (task->state == TASK_READY && rule_holds(apply, RULE_REPLACED_TASKS))
         replace_place(queue, &spec->options, task, before.priority);
@@ -134,8 +219,8 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct ta
         store_replaced(queue, task);
 }
 
-static enum outcome answer_duplicate(struct queue *queue, const struct task_spec *spec, struct task *owner,
-                                     struct enqueued *made, struct slice *detail)
+static enum outcome answer_duplicate(struct queue *queue, const struct task_spec *spec, struct list parents,
+                                     struct task *owner, struct enqueued *made, struct slice *detail)
 {
     made->id = task_id_text(queue->apply, owner->id);
     made->state = owner->state;
@@ -146,8 +231,14 @@ static enum outcome answer_duplicate(struct queue *queue, const struct task_spec
         return OUTCOME_SENSELESS;
     }
     if (spec->options.duplicate == DUPLICATE_REPLACE && owner->state != TASK_CLAIMED) {
+        if (parents.count && owner->schedule.size) {
+            *detail = SLICE("after cannot apply, because the task with this key belongs to a schedule; omit "
+                            "after, or use another key");
+            return OUTCOME_SENSELESS;
+        }
         if (!task_usage_admits(queue, spec, owner, detail)) return OUTCOME_STORAGE_QUOTA;
-        replace(queue, spec, owner);
+        replace(queue, spec, parents, owner);
+        made->replaced = true;
     }
     queue->row.deduplicated++;
     queue->changed = true;
@@ -198,33 +289,34 @@ static bool read_parents(struct apply *apply, struct list after, struct list *pa
     return true;
 }
 
-/* Returns the reason to cancel the task if one of its parents has already failed, or an empty slice. */
-static struct slice add_parents(struct apply *apply, struct task *task, struct list parents)
-{
-    const uint64_t *ids = parents.items;
-    struct slice reason = {0};
-    for (size_t i = 0; i < parents.count; i++) {
-        uint64_t state;
-        after_add(apply, task, ids[i], &state);
-        if (task_has_failed(state) && after_failed(apply, task, state) == DEP_FAIL_CANCEL && !reason.size)
-            reason = after_reason(apply, ids[i], state);
-    }
-    return reason;
-}
-
 /* Returns whether the new task duplicates the owner of its key. An owner that must end before the new task
  * starts is not a duplicate, and passes the key on. */
-static bool is_there(struct queue *queue, const struct task_options *options, struct list parents,
+static bool is_there(struct queue *queue, const struct task_spec *spec, struct list parents,
                      struct task *owner)
 {
     struct apply *apply = queue->apply;
-    if (dedup_of(queue, options) == DEDUP_OFF || !task_key_owner(queue, options->key, owner)) return false;
-    return !task_gives_key_up(apply, owner) && !(rule_holds(apply, RULE_KEY_PASSES_TO_CHILD) &&
-                                                 stands_before(parents.items, parents.count, owner->id));
+    if (dedup_of(queue, &spec->options) == DEDUP_OFF || !task_key_owner(queue, spec->options.key, owner) ||
+        task_gives_key_up(apply, owner))
+        return false;
+    if (spec->follows_runs && slice_equal(spec->schedule, owner->schedule)) return false;
+    if (rule_holds(apply, RULE_NEWEST_OF_KEY)) return !ancestors_include(apply, parents, owner);
+    return !(rule_holds(apply, RULE_KEY_PASSES_TO_CHILD) &&
+             stands_before(parents.items, parents.count, owner->id));
+}
+
+static const struct letter_source *conditions_of(struct apply *apply, const struct task *original,
+                                                 bool had_parents)
+{
+    if (!rule_holds(apply, RULE_DEAD_SUSPENDED)) return NULL;
+    struct letter_source *source = arena_alloc(apply->arena, sizeof *source);
+    *source = (struct letter_source){original->deadline_ms, original->dedup,
+                                     had_parents && !original->schedule.size, original->schedule};
+    return source;
 }
 
 static void inherit_failure(struct queue *queue, struct task *copy, const struct task *original)
 {
+    key_history_add_copy(queue->apply, original, copy);
     copy->original = original->id;
     task_copy_errors(queue->apply, copy, original);
     copy->dead_reason = original->dead_reason;
@@ -242,18 +334,18 @@ static void make(struct queue *queue, const struct task_spec *spec, struct list 
                         .queue = queue->name,
                         .key = spec->options.key,
                         .group = spec->options.group,
+                        .schedule = spec->schedule,
                         .owns_key = dedup != DEDUP_OFF,
                         .dedup = spec->options.key.size ? dedup : 0,
                         .on_dep_fail =
                             spec->options.on_dep_fail ? spec->options.on_dep_fail : DEP_FAIL_CANCEL};
-    struct task_body body = {spec->options.content, parents, spec->origin, spec->is_letter};
+    struct task_body body = {spec->options.content, parents, spec->origin, spec->is_letter, NULL};
+    if (spec->original) body.source = conditions_of(apply, spec->original, spec->had_parents);
     if (spec->original) inherit_failure(queue, &task, spec->original);
     set_start(queue, &spec->options, &task);
     set_limits(queue, &spec->options, &task);
     struct slice over = add_parents(apply, &task, parents);
-    enum task_state state = task.needs                      ? TASK_BLOCKED
-                            : task_is_to_come(apply, &task) ? TASK_SCHEDULED
-                                                            : TASK_READY;
+    enum task_state state = first_state(apply, &task);
     if (task.owns_key) task_take_key(queue, &task);
     task_begin(queue, &task, &body, state);
     if (over.size) task_cancel(queue, &task, over);
@@ -274,8 +366,8 @@ enum outcome queue_add(struct queue *queue, const struct task_spec *spec, struct
         *detail = SLICE("the queue is being deleted; retry when the deletion has finished");
     if (queue->row.deleting || (queue->row.draining && !letter)) return OUTCOME_QUEUE_DRAINING;
     if (!read_parents(queue->apply, spec->options.after, &parents, detail)) return OUTCOME_TASK_NOT_FOUND;
-    if (is_there(queue, &spec->options, parents, &owner))
-        return answer_duplicate(queue, spec, &owner, made, detail);
+    if (is_there(queue, spec, parents, &owner))
+        return answer_duplicate(queue, spec, parents, &owner, made, detail);
     if (queue->config.max_len && queue_length(&queue->row) >= queue->config.max_len)
         return OUTCOME_QUEUE_FULL;
     if (!task_usage_admits(queue, spec, NULL, detail)) return OUTCOME_STORAGE_QUOTA;

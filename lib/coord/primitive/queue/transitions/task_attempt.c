@@ -14,6 +14,7 @@
 #include "coord/primitive/queue/transitions/queue_lane.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_former.h"
+#include "coord/primitive/queue/transitions/queue_dependencies.h"
 
 /* Notes in the original that its copy has been completed. The note outlives the copy. */
 static void dead_letter_completed(struct apply *apply, const struct task *copy)
@@ -22,6 +23,7 @@ static void dead_letter_completed(struct apply *apply, const struct task *copy)
     if (!task_get(apply, copy->original, &original) || original.copy != copy->id) return;
     original.copy_completed = true;
     task_put(apply, &original);
+    if (rule_holds(apply, RULE_DEAD_SUSPENDED)) dependants_emit(apply, &original);
 }
 
 bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task *task, enum outcome *refused)

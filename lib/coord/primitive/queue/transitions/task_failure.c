@@ -90,6 +90,8 @@ static void lose_in_doubt(struct queue *queue, struct task *task)
 
 void task_fail(struct queue *queue, struct task *task, const struct failing *failing)
 {
+    bool sets_delay = failing->retry_after_ms ||
+                      (failing->explicit_retry_after && rule_holds(queue->apply, RULE_ZERO_IS_ZERO));
     task_end_attempt(queue, task, ATTEMPT_FAILED, failing->error);
     if (task->cancel_ms)
         task_enter(queue, task, TASK_CANCELLED);
@@ -98,8 +100,7 @@ void task_fail(struct queue *queue, struct task *task, const struct failing *fai
     else if (task_used_all_attempts(queue, task))
         task_bury(queue, task, DEAD_FAILURES);
     else
-        task_retry_after(queue, task,
-                         failing->retry_after_ms ? failing->retry_after_ms : task_backoff_ms(queue, task));
+        task_retry_after(queue, task, sets_delay ? failing->retry_after_ms : task_backoff_ms(queue, task));
 }
 
 void task_lose(struct queue *queue, struct task *task, enum attempt_end how)

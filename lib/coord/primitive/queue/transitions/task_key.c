@@ -5,6 +5,7 @@
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
 #include "coord/primitive/queue/transitions/queue_lane.h"
 #include "coord/primitive/queue/transitions/task_preview.h"
+#include "coord/primitive/queue/rows/key_history.h"
 
 void task_free_key(struct task *task, struct apply *apply)
 {
@@ -28,7 +29,8 @@ bool task_gives_key_up(struct apply *apply, const struct task *owner)
 {
     struct task shown = *owner;
     task_preview(apply, &shown);
-    if (task_is_terminal(shown.state) || task_is_doomed(apply, owner)) return true;
+    if (task_is_terminal(shown.state) || task_is_doomed(apply, owner) || task_is_outdated(apply, owner))
+        return true;
     return task_is_stopping(owner) && rule_holds(apply, RULE_CANCELLED_TASKS);
 }
 

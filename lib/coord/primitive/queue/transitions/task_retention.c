@@ -11,6 +11,7 @@
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
 #include "coord/primitive/queue/transitions/queue_event.h"
 #include "coord/thresholds.h"
+#include "coord/primitive/queue/rows/key_history.h"
 
 enum { SURPLUS_LOOKS = 2, SHRINKING_LOOKS = 20 };
 
@@ -20,6 +21,8 @@ enum { NEEDED_MIN_MS = 1000, NEEDED_MAX_MS = 60 * 1000 };
 void task_forget(struct queue *queue, struct task *task)
 {
     CHECK(task_is_terminal(task->state) && !task_is_needed(task));
+    if (task->parents) parents_let_all_go(queue->apply, task);
+    if (task->key_order) key_history_leave(queue->apply, task);
     struct key key;
     CHECK(task_index_remove(queue->apply->rows, task_state_key(&key, task)));
     queue->row.counts[task->state]--;

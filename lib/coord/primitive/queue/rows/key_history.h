@@ -1,0 +1,28 @@
+/* The order of the tasks that share a deduplication key. A task is *outdated* once a newer one has been claimed.
+ *
+ *     KEY_QUEUE_PASS 'k' queue 0 key -> key_history
+ *
+ * A task gets its `key_order` when it first owns the key, and keeps it for as long as it may run, which includes
+ * being dead. A dead-letter copy has the order of its original. The row exists while any task has an order in it. */
+#ifndef COORDD_COORD_PRIMITIVE_QUEUE_ROWS_KEY_HISTORY_H
+#define COORDD_COORD_PRIMITIVE_QUEUE_ROWS_KEY_HISTORY_H
+
+#include "coord/primitive/queue/queue.h"
+
+/* The caller stores the task after each of these functions. */
+
+/* Call this when a task with a key has entered a state. */
+void key_history_note_state(struct apply *apply, struct task *task);
+/* Makes the task the newest one of its key. */
+void key_history_renew(struct apply *apply, struct task *task);
+/* Lets an outdated task run again. */
+void key_history_force(struct apply *apply, struct task *task);
+void key_history_add_copy(struct apply *apply, const struct task *original, struct task *copy);
+void key_history_leave(struct apply *apply, struct task *task);
+
+/* For a dead-letter copy, this concerns the key in its source queue. */
+bool task_is_outdated(struct apply *apply, const struct task *task);
+/* `tasks` is the number of tasks that have a key_order. */
+void key_history_check(struct apply *apply, uint64_t tasks);
+
+#endif
