@@ -8,19 +8,18 @@
 /* Which state it may have after another: 0 is that of none. */
 static inline bool task_may_follow(uint64_t from, uint64_t to)
 {
+    /* A replacement or a new admission can lead from any of these states to any other. */
+    bool is_waiting = to == TASK_SCHEDULED || to == TASK_BLOCKED || to == TASK_READY;
     switch (from) {
     case 0:
-        return to == TASK_SCHEDULED || to == TASK_BLOCKED || to == TASK_READY;
+        return is_waiting;
     case TASK_SCHEDULED:
     case TASK_BLOCKED:
-        return to == TASK_READY || to == TASK_CANCELLED || to == TASK_DEAD ||
-               (from == TASK_BLOCKED && to == TASK_SCHEDULED);
+        return is_waiting || to == TASK_CANCELLED || to == TASK_DEAD;
     case TASK_READY:
-        return to == TASK_CLAIMED || to == TASK_CANCELLED || to == TASK_EXPIRED || to == TASK_DEAD ||
-               to == TASK_SCHEDULED; /* it is replaced by one that waits */
+        return to != TASK_DONE;
     case TASK_CLAIMED:
-        return to == TASK_DONE || to == TASK_READY || to == TASK_SCHEDULED || to == TASK_DEAD ||
-               to == TASK_CANCELLED;
+        return is_waiting || to == TASK_DONE || to == TASK_DEAD || to == TASK_CANCELLED;
     default:
         /* A redrive cancels a dead-letter copy, even a dead one. */
         return from == TASK_DEAD && (to == TASK_READY || to == TASK_BLOCKED || to == TASK_CANCELLED);

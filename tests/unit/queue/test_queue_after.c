@@ -182,7 +182,7 @@ static void who_is_redriven_waits_again(void **state)
     complete(world, 2, "2");
     pass(world, 1000);
     assert_state(world, 3, TASK_DEAD);
-    assert_int_equal(DO("queue.redrive", "{" Q "}"), OUTCOME_OK);
+    assert_int_equal(DO("queue.redrive", "{" Q ",'force':true}"), OUTCOME_OK);
     SAYS("\"redriven\":1,\"kept\":0");
     assert_state(world, 3, TASK_BLOCKED);
     pass(world, 59000);
@@ -212,7 +212,7 @@ static void who_needs_one_that_failed_is_not_redriven(void **state)
         assert_int_equal(task_of(world, 2 + i).owns_key, i > 0);
     }
     DO("queue.redrive", "{" Q ",'id':'1'}");
-    DO("queue.redrive", "{" Q "}");
+    DO("queue.redrive", "{" Q ",'force':true}");
     assert_state(world, 2, TASK_BLOCKED);
 }
 
@@ -427,7 +427,7 @@ static void a_task_that_needed_many_lets_them_go_by_and_by(void **state)
     assert_state(world, CHILDREN + 1, (enum task_state)0);
 }
 
-static void one_that_is_let_go_of_is_not_redriven_meanwhile(void **state)
+static void a_dead_task_with_many_parents_is_redriven_immediately(void **state)
 {
     struct coord_world *world = *state;
     enqueue_many(world, "{}");
@@ -436,9 +436,7 @@ static void one_that_is_let_go_of_is_not_redriven_meanwhile(void **state)
     DO("due", "{}");
     assert_state(world, CHILDREN + 1, TASK_DEAD);
     DO("queue.redrive", "{" Q ",'id':'%d'}", CHILDREN + 1);
-    assert_state(world, CHILDREN + 1, TASK_DEAD);
     settle(world);
-    DO("queue.redrive", "{" Q ",'id':'%d'}", CHILDREN + 1);
     assert_state(world, CHILDREN + 1, TASK_BLOCKED);
     assert_int_equal(task_of(world, CHILDREN + 1).parents, CHILDREN);
 }
@@ -494,7 +492,7 @@ static void a_whole_graph_is_made_in_one_request(void **state)
                         ",'tasks':[{'payload':'split'},{'after':['#1']},{'after':['#1']},{'after':['#1']},"
                         "{'payload':'reduce','after':['#2','#3','#4']}]}"),
                      OUTCOME_CREATED);
-    SAYS("{\"id\":\"5\",\"queue\":\"q\",\"state\":\"blocked\",\"deduplicated\":false}]");
+    SAYS("{\"id\":\"5\",\"queue\":\"q\",\"state\":\"blocked\",\"deduplicated\":false,\"replaced\":false}]");
     take(world, 1);
     complete(world, 1, "1");
     settle(world);
@@ -529,7 +527,7 @@ int main(void)
         TEST(dependencies_go_across_queues),
         TEST(an_entry_tells_a_bounded_number),
         TEST(a_task_that_needed_many_lets_them_go_by_and_by),
-        TEST(one_that_is_let_go_of_is_not_redriven_meanwhile),
+        TEST(a_dead_task_with_many_parents_is_redriven_immediately),
         TEST(a_redrive_looks_at_a_bounded_number),
         TEST(it_may_be_enqueued_as_the_other_dies),
         TEST(a_whole_graph_is_made_in_one_request),

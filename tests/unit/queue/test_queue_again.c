@@ -115,15 +115,14 @@ static void a_deadline_is_not_before_the_time_that_stays(void **state)
     assert_state(world, 1, TASK_READY);
 }
 
-static void one_that_was_tried_keeps_its_time(void **state)
+static void a_replacement_ends_the_backoff(void **state)
 {
     struct coord_world *world = *state;
     fail_for_long(world, 1, enqueue_and_claim(world, ",'key':'k'"));
     replace(world, ",'payload':2");
-    assert_state(world, 1, TASK_SCHEDULED);
-    pass(world, RETRY_MS);
+    assert_state(world, 1, TASK_READY);
     replace(world, ",'delay':'1h'");
-    assert_int_equal(claimed_id(world), 1);
+    assert_state(world, 1, TASK_SCHEDULED);
 }
 
 static void at_level_2_it_stays_as_it_stood(void **state)
@@ -180,7 +179,7 @@ int main(void)
         COORD_TEST(a_replaced_task_goes_by_its_new_priority),
         COORD_TEST(a_replaced_task_has_its_key_as_the_new_one_says),
         COORD_TEST(a_deadline_is_not_before_the_time_that_stays),
-        COORD_TEST(one_that_was_tried_keeps_its_time),
+        COORD_TEST(a_replacement_ends_the_backoff),
         COORD_TEST(at_level_2_it_stays_as_it_stood),
         COORD_TEST(a_replaced_task_tells_so),
         COORD_TEST(what_a_worker_leaves_keeps_its_place),

@@ -28,7 +28,7 @@ static void a_task_gets_the_next_id_of_all_queues(void **state)
 {
     struct coord_world *world = *state;
     assert_int_equal(enqueue(world, ",'payload':{'b':[1,2]}"), OUTCOME_CREATED);
-    SAYS("{\"id\":\"1\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":false}");
+    SAYS("{\"id\":\"1\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":false,\"replaced\":false}");
     DO("queue.enqueue", "{'queue':'other'}");
     SAYS("{\"id\":\"2\",\"queue\":\"other\"");
     assert_text(payload_of(world, 1), "{\"b\":[1,2]}");
@@ -181,7 +181,7 @@ static void a_key_is_unique_among_live_tasks(void **state)
     struct coord_world *world = *state;
     enqueue(world, ",'key':'k','payload':1");
     assert_int_equal(enqueue(world, ",'key':'k','payload':2"), OUTCOME_OK);
-    SAYS("{\"id\":\"1\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":true}");
+    SAYS("{\"id\":\"1\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":true,\"replaced\":false}");
     assert_text(payload_of(world, 1), "1");
     uint64_t token = claim(world);
     assert_int_equal(enqueue(world, ",'key':'k'"), OUTCOME_OK);
@@ -284,16 +284,14 @@ static void a_duplicate_may_put_a_scheduled_task_off(void **state)
     assert_state(world, 2, TASK_SCHEDULED);
 }
 
-/* Its backoff is not cut short. */
-static void a_duplicate_does_not_hurry_a_task_that_failed(void **state)
+static void the_delay_of_a_replacement_applies_after_a_failure(void **state)
 {
     struct coord_world *world = *state;
     enqueue(world, ",'key':'k'");
     uint64_t token = claim(world);
     DO("queue.fail", "{" Q ",'id':'1','token':%llu,'retry_after':'1h'}", N(token));
-    uint64_t until_ms = task_of(world, 1).not_before_ms;
     enqueue(world, ",'key':'k','duplicate':'replace','delay':'1s','payload':2");
-    assert_int_equal(task_of(world, 1).not_before_ms, until_ms);
+    assert_int_equal(task_of(world, 1).not_before_ms, world->time_ms + 1000);
     assert_text(payload_of(world, 1), "2");
 }
 
@@ -325,10 +323,11 @@ static void many_are_made_in_one_entry(void **state)
     assert_int_equal(DO("queue.enqueue_many",
                         "{" Q ",'tasks':[{'payload':1},{'key':'k'},{'key':'n','delay':'1s'},{'key':'n'}]}"),
                      OUTCOME_CREATED);
-    SAYS("{\"tasks\":[{\"id\":\"2\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":false},"
-         "{\"id\":\"1\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":true},"
-         "{\"id\":\"3\",\"queue\":\"q\",\"state\":\"scheduled\",\"deduplicated\":false},"
-         "{\"id\":\"3\",\"queue\":\"q\",\"state\":\"scheduled\",\"deduplicated\":true}]}");
+    SAYS("{\"tasks\":[{\"id\":\"2\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":false,\"replaced\":"
+         "false},"
+         "{\"id\":\"1\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":true,\"replaced\":false},"
+         "{\"id\":\"3\",\"queue\":\"q\",\"state\":\"scheduled\",\"deduplicated\":false,\"replaced\":false},"
+         "{\"id\":\"3\",\"queue\":\"q\",\"state\":\"scheduled\",\"deduplicated\":true,\"replaced\":false}]}");
     assert_int_equal(DO("queue.enqueue_many", "{" Q ",'tasks':[{'key':'k'}]}"), OUTCOME_OK);
 }
 
@@ -440,7 +439,7 @@ int main(void)
         TEST(a_duplicate_may_be_rejected),
         TEST(a_duplicate_may_replace_what_is_to_be_done),
         TEST(a_duplicate_may_put_a_scheduled_task_off),
-        TEST(a_duplicate_does_not_hurry_a_task_that_failed),
+        TEST(the_delay_of_a_replacement_applies_after_a_failure),
         TEST(what_is_replaced_has_a_new_time_to_live),
         TEST(many_are_made_in_one_entry),
         TEST(one_that_is_refused_refuses_all),

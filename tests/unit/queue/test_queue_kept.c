@@ -38,12 +38,14 @@ static void a_short_error_follows_a_long_one(void **state)
     DO("queue.put", "{" Q ",'backoff':0}");
     enqueue_alike(world, 1, "'key':'k'");
     fail_with(world, 1);
-    DO("queue.enqueue", "{" Q ",'key':'k','duplicate':'replace','payload':2}");
     DO("queue.fail", "{" Q ",'id':'1','token':%llu,'error':'short'}", N(claim(world)));
     claim(world);
     SAYS(json_of("'error':'short'"));
     coord_world_ask(world, "queue.get_task", json_of("{" Q ",'id':'1'}"));
     SAYS(json_of(LONG_ERROR, 1));
+    DO("queue.release", "{" Q ",'id':'1','token':%llu}", N(task_of(world, 1).token));
+    DO("queue.enqueue", "{" Q ",'key':'k','duplicate':'replace','payload':2}");
+    assert_int_equal(task_of(world, 1).error_bytes, 0);
 }
 
 /* Returns how many tasks one completion would delete from a queue with these totals. Real queues of that size

@@ -73,10 +73,10 @@ static void a_dead_task_gets_its_key_back(void **state)
     DO("queue.fail", "{" Q ",'id':'1','token':%llu,'permanent':true}", N(claim(world)));
     DO("queue.enqueue", "{" Q ",'key':'k'}");
     assert_true(claim(world));
-    assert_int_equal(DO("queue.redrive", "{" Q "}"), OUTCOME_OK);
+    assert_int_equal(DO("queue.redrive", "{" Q ",'force':true}"), OUTCOME_OK);
     SAYS("\"redriven\":0,\"kept\":1");
     DO("queue.cancel", "{" Q ",'id':'2'}");
-    assert_int_equal(DO("queue.redrive", "{" Q "}"), OUTCOME_OK);
+    assert_int_equal(DO("queue.redrive", "{" Q ",'force':true}"), OUTCOME_OK);
     SAYS("\"redriven\":1,\"kept\":0");
     assert_int_equal(DO("queue.enqueue", "{" Q ",'key':'k'}"), OUTCOME_OK);
     SAYS("\"id\":\"1\"");

@@ -17,7 +17,7 @@ static void every_counts_from_the_making(void **state)
     pass(world, 25 * SECOND);
     counts(world, 3, 0, 0);
     shows(world, "\"runs\":[{\"nominal\":\"2023-11-15T12:00:30.000Z\",\"fired\":\"2023-11-15T12:00:30.000Z\","
-                 "\"outcome\":\"fired\",\"task\":\"3\",\"count\":1,\"detail\":null},");
+                 "\"outcome\":\"fired\",\"task\":\"3\",\"count\":1,\"detail\":null,");
     assert_true(has_task(world, 3, "ready"));
 }
 
@@ -203,7 +203,7 @@ static void overlap_cancel_running_ends_it_first(void **state)
     counts(world, 2, 2, 0);
 }
 
-/* What run made counts for the next firing, too; run itself asks nobody. */
+/* What run made counts for the next firing, too; run itself is never skipped. */
 static void run_makes_one_whatever_runs(void **state)
 {
     struct coord_world *world = begin(state);
@@ -212,7 +212,7 @@ static void run_makes_one_whatever_runs(void **state)
         assert_int_equal(coord_world_do(world, "schedule.run", "{\"schedule\":\"s\"}"), OUTCOME_CREATED);
     assert_true(coord_world_says(
         world,
-        "{\"schedule\":\"s\",\"id\":\"2\",\"queue\":\"q\",\"state\":\"ready\",\"deduplicated\":false}"));
+        "{\"schedule\":\"s\",\"id\":\"2\",\"queue\":\"q\",\"state\":\"blocked\",\"deduplicated\":false}"));
     shows(world, "\"counts\":{\"fired\":0,\"manual\":2,");
     shows(
         world,

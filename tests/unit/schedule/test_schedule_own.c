@@ -70,7 +70,7 @@ static void at_level_1_it_is(void **state)
     assert_true(has_task(world, 1, "cancelled") && has_task(world, 2, "ready"));
 }
 
-static void a_task_of_its_own_that_a_client_replaced_is_the_client_s(void **state)
+static void a_task_that_a_client_replaced_is_not_cancelled(void **state)
 {
     struct coord_world *world = begin(state);
     put(world, jealous);
@@ -250,7 +250,7 @@ int main(void)
         COORD_TEST(a_client_s_task_with_its_key_is_not_its_own),
         COORD_TEST(not_from_when_the_level_rises),
         COORD_TEST(at_level_1_it_is),
-        COORD_TEST(a_task_of_its_own_that_a_client_replaced_is_the_client_s),
+        COORD_TEST(a_task_that_a_client_replaced_is_not_cancelled),
         COORD_TEST(cancel_running_begins_anew_under_its_key),
         COORD_TEST(queue_one_makes_one_more_under_its_key),
         COORD_TEST(cancel_running_leaves_what_nobody_has_begun),

@@ -53,12 +53,14 @@ uint64_t schedule_blocker(struct schedule *schedule, enum overlap overlap)
     return overlap == OVERLAP_QUEUE_ONE ? first_at(schedule, SLOT_WAITING) : unstarted_run(schedule);
 }
 
+/* A task that this entry has dispatched is the successor. */
 void schedule_cancel_running(struct schedule *schedule)
 {
     struct apply *apply = schedule->apply;
     struct task task = {0};
     for (uint32_t left = thresholds.task_step;
          left && task_get(apply, slot_next(apply, schedule->name, SLOT_RUNNING, task.id), &task); left--)
-        if (task.attempts) queue_cancel_task(apply, task.id, SLICE("its schedule fired again"));
+        if (task.attempts && task.token != apply->index && !task.is_spared)
+            queue_cancel_task(apply, task.id, SLICE("its schedule fired again"));
     runs_start_next(apply, schedule->name);
 }

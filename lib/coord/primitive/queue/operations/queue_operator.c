@@ -191,8 +191,11 @@ void queue_redrive(struct apply *apply, const void *arguments)
     struct bulk_walk walk;
     struct task_scan scan = {0};
     struct many_result *result = result_of(apply, args);
-    struct redrive redrive = {
-        .queue = &queue, .result = result, .looked = &scan.looked, .force = args->force};
+    struct redrive redrive = {.queue = &queue,
+                              .result = result,
+                              .looked = &scan.looked,
+                              .force = args->force,
+                              .by_id = args->id.size};
     if (args->id.size) task_catch_up(apply, args->queue, task_id_of(args->id));
     if (!queue_require(&queue, apply, args->queue)) return;
     if (args->id.size && args->which) {

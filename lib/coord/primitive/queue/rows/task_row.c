@@ -84,6 +84,7 @@ static const struct field task_fields[] = {
     FIELD(104, LEASES, task, cancelled, "cancelled", .level = 11),
     FIELD(105, TEXT, task, schedule, "schedule", .level = 11),
     FIELD(106, UINT, task, slot, "slot", .level = 11),
+    FIELD(107, BOOL, task, is_spared, "is_spared", .level = 11),
 };
 static const struct record task_record = RECORD("task_row", task, task_fields);
 

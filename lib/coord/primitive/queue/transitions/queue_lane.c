@@ -420,7 +420,7 @@ static void line_up(struct queue *queue, struct task *task)
     advance(&lane);
 }
 
-/* With group_on_fail=skip, a retry has lost its position. */
+/* With group_on_fail=skip, an immediate retry does not take back the slot that it has just passed on. */
 bool lane_give_way(struct queue *queue, struct task *task)
 {
     struct task older;
@@ -428,9 +428,11 @@ bool lane_give_way(struct queue *queue, struct task *task)
     if (queue->config.group_concurrency != 1 || !rule_holds(queue->apply, RULE_GROUP_ORDER_HOLDS))
         return false;
     struct key from = lane_waiting_key(queue->name, LANE_GROUP, task->group);
-    if (!queue_next_id(queue->apply, &from, from.size, &id) || id > task->id) return false;
+    const size_t head = from.size;
+    if (!queue_next_id(queue->apply, &from, head, &id) || id > task->id) return false;
     CHECK(task_get(queue->apply, id, &older));
-    if (!queue_blocks_group(queue) && older.attempts > older.redriven_after) return false;
+    bool is_skipped = !queue_blocks_group(queue) && older.attempts > older.redriven_after;
+    if (is_skipped && (!queue_next_id(queue->apply, &from, head, &id) || id > task->id)) return false;
     line_up(queue, task);
     queue->changed = true;
     return true;

@@ -107,7 +107,8 @@ static bool take_key(struct redrive *redrive, struct queue *queue, struct task *
 
 static bool is_late(const struct redrive *redrive, uint64_t deadline_ms)
 {
-    return deadline_ms && deadline_ms <= redrive->queue->apply->time_ms && is_careful(redrive);
+    return deadline_ms && deadline_ms <= redrive->queue->apply->time_ms && is_careful(redrive) &&
+           !redrive->by_id;
 }
 
 static void clear_start(const struct apply *apply, struct task *task)

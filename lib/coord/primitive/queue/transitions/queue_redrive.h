@@ -10,6 +10,7 @@ struct redrive {
     struct queue other;  /* The source or dead-letter queue of the latest task, if `apply` is set. */
     uint64_t *looked;    /* Counts the inspected rows. */
     bool force;          /* Redrives tasks even if their work may be done, outdated or too late. */
+    bool by_id;          /* The operator has chosen the task, and so overrides its deadline. */
     struct many_result *result;
     enum kept_reason reason; /* Why the latest task was kept. */
 };

@@ -202,6 +202,7 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct li
     parents = parents_to_set(apply, &spec->options, parents, task);
     if (parents.count && task->parents) parents_let_all_go(apply, task);
     if (is_new) forget_attempts(queue, task);
+    task->is_spared = task->schedule.size;
     key_history_renew(apply, task);
     replace_body(queue, spec, parents, task);
     set_limits(queue, &spec->options, task);
