@@ -23,7 +23,8 @@ def q():
 
 def test_enqueue_answers_what_it_made(client, q):
     status, headers, made = client.request("POST", f"{q}/tasks", {"payload": {"to": "a@b"}, "priority": 3, "key": "k", "group": "g"})
-    assert status == 201 and made == {"id": made["id"], "queue": q.split("/")[-1], "state": "ready", "deduplicated": False}
+    assert status == 201 and made == {"id": made["id"], "queue": q.split("/")[-1], "state": "ready", "deduplicated": False,
+                                      "replaced": False}
     assert re.fullmatch(r"[1-9]\d*", made["id"]) and headers["Coord-Id"] == made["id"]
     task = see(client, q, made["id"])
     assert task["payload"] == {"to": "a@b"} and (task["priority"], task["key"], task["group"]) == (3, "k", "g")

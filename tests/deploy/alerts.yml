@@ -276,6 +276,21 @@ tests:
               description: Run `coordd doctor`, or open the console, to see what is affected and what to do.
               runbook: /guide/reference/problems.html#queue_stalled
 
+  - name: a schedule that does no work alerts
+    interval: 30s
+    input_series:
+      - {series: 'coordd_ready{job="c", instance="n1"}', values: 1x20}
+      - {series: 'coordd_problems{job="c", instance="n1", code="schedule_failing", severity="warning"}', values: 1x20}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: CoorddProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, job: c, code: schedule_failing}
+            exp_annotations:
+              summary: c has the problem schedule_failing
+              description: Run `coordd doctor`, or open the console, to see what is affected and what to do.
+              runbook: /guide/reference/problems.html#schedule_failing
+
   - name: a held level is reported only after a day
     interval: 4m
     input_series:

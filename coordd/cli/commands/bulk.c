@@ -103,7 +103,7 @@ static bool prepare_next(struct bulk *bulk, const struct response *response)
 
 /* --- the totals --- */
 
-/* Counts add up, and the longest wait applies. Every other field has its latest value. */
+/* Counts add up, lists are joined, and the longest wait applies. Every other field has its latest value. */
 static void add_response(struct bulk *bulk, const struct response *response)
 {
     const struct record *result = bulk->operation->result;
@@ -112,6 +112,10 @@ static void add_response(struct bulk *bulk, const struct response *response)
     for (const struct field *field = result->fields; field < result->fields + result->field_count; field++) {
         uint64_t old = (uint64_t)json_integer_value(json_object_get(before, field->name));
         uint64_t new = response_number(response, field->name);
+        json_t *items = json_object_get(before, field->name),
+               *more = json_object_get(response->json, field->name);
+        if (items != more && json_array_extend(items, more) == 0)
+            json_object_set(bulk->totals, field->name, items);
         bool is_count = field->type == FIELD_UINT;
         if (is_count) bulk->processed += new;
         if (old && (is_count || field->type == FIELD_REMAINING))

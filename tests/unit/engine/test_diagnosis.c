@@ -188,6 +188,27 @@ static void a_shard_is_stuck_until_its_owner_acknowledges(void **state)
     assert_string_equal(diagnose(), "healthy");
 }
 
+static void a_schedule_that_keeps_skipping_or_dying_is_reported(void **state)
+{
+    (void)state;
+    DO("schedule.put", "{\"schedule\":\"s\",\"queue\":\"q\",\"every\":\"10m\"}");
+    pass_time(600000);
+    DO("queue.claim", "{\"queue\":\"q\"}");
+    int token = (int)world->index;
+    for (int i = 0; i < 6; i++) pass_time(600000);
+    assert_string_equal(diagnose(), "healthy");
+    pass_time(600000);
+    assert_string_equal(diagnose(), "degraded schedule_failing:/schedules/s");
+    for (int id = 1; id <= 4; id++) {
+        DO(id < 4 ? "queue.fail" : "queue.complete", "{\"queue\":\"q\",\"id\":\"%d\",\"token\":%d%s}", id,
+           token, id < 4 ? ",\"permanent\":true" : "");
+        assert_int_equal(strstr(diagnose(), "schedule_failing") != NULL, id == 3);
+        pass_time(600000);
+        DO("queue.claim", "{\"queue\":\"q\"}");
+        token = (int)world->index;
+    }
+}
+
 static void a_worker_that_polls_is_not_missing(void **state)
 {
     (void)state;
@@ -348,6 +369,7 @@ int main(void)
                                        TEST(a_late_event_hides_no_newer_one),
                                        TEST(other_queues_do_not_hide_a_stalled_one),
                                        TEST(a_shard_is_stuck_until_its_owner_acknowledges),
+                                       TEST(a_schedule_that_keeps_skipping_or_dying_is_reported),
                                        TEST(a_worker_that_polls_is_not_missing),
                                        TEST(a_queue_that_holds_its_tasks_back_needs_no_worker),
                                        TEST(a_past_dead_letter_does_not_hide_a_stall),

@@ -62,5 +62,4 @@ void schedule_cancel_running(struct schedule *schedule)
          left && task_get(apply, slot_next(apply, schedule->name, SLOT_RUNNING, task.id), &task); left--)
         if (task.attempts && task.token != apply->index && !task.is_spared)
             queue_cancel_task(apply, task.id, SLICE("its schedule fired again"));
-    runs_start_next(apply, schedule->name);
 }

@@ -82,7 +82,7 @@ static const struct field task_fields[] = {
     FIELD(29, CHOICE, task_view, task.on_dep_fail, "on_dep_fail", .choices = dep_fail_choices,
           .about = "What happens to this task if a dependency is dead, cancelled or expired."),
     FIELD(30, UINT, task_view, task.dependants, "dependants",
-          .about = "Number of unfinished tasks that depend on this task."),
+          .about = "Number of unfinished or dead tasks that depend on this task."),
     FIELD(31, TEXT, task_view, origin, "origin", .flags = FIELD_NULL,
           .about = "Source of the task: QUEUE/ID for a dead-letter copy, or @NAME for a schedule. It is null "
                    "for other tasks."),

@@ -4,7 +4,7 @@
 
 #include "coord/primitive/queue/queue.h"
 
-/* Starts the first waiting run if it may take the slot. It also handles WORK_SLOT. */
+/* Handles WORK_SLOT: starts the first waiting run if it may take the slot. */
 void runs_start_next(struct apply *apply, struct slice schedule);
 /* Ends the oldest runs if they are overdue, and sets them aside if they wait for a worker in another queue than the
  * schedule's current one. */
