@@ -77,8 +77,7 @@ static enum task_state first_state(const struct apply *apply, const struct task 
 
 static bool sets_start(const struct queue *queue, const struct task_options *options)
 {
-    return starts_ms(queue, options) ||
-           (options->explicit_delay && rule_holds(queue->apply, RULE_ZERO_IS_ZERO));
+    return starts_ms(queue, options) || options->explicit_delay;
 }
 
 /* The start time stays unless the request sets one. Below level 3, a ready task always stays ready. */

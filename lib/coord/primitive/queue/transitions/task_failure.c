@@ -90,8 +90,7 @@ static void lose_in_doubt(struct queue *queue, struct task *task)
 
 void task_fail(struct queue *queue, struct task *task, const struct failing *failing)
 {
-    bool sets_delay = failing->retry_after_ms ||
-                      (failing->explicit_retry_after && rule_holds(queue->apply, RULE_ZERO_IS_ZERO));
+    bool sets_delay = failing->retry_after_ms || failing->explicit_retry_after;
     task_end_attempt(queue, task, ATTEMPT_FAILED, failing->error);
     if (task->cancel_ms)
         task_enter(queue, task, TASK_CANCELLED);
