@@ -13,7 +13,7 @@ VIEW = {"schedule", "queue", "cron", "every_ms", "time_zone", "time_zone_rule", 
         "ttl_ms", "timeout_ms", "overlap", "misfire", "misfire_max", "jitter_ms", "start", "end", "paused", "next",
         "counts", "runs", "created", "revision", "by", "max_attempts", "paused_by_operator"}
 COUNTS = {"fired", "manual", "skipped_overlap", "skipped_misfire", "deduplicated", "refused"}
-RUN = {"nominal", "fired", "outcome", "task", "count", "detail"}
+RUN = {"nominal", "fired", "outcome", "task", "count", "detail", "blocked_by", "task_state"}
 
 
 def put(client, name, query, status=201, body=None):

@@ -2475,6 +2475,7 @@ type TaskEnqueued struct {
 	Queue        string `json:"queue"`
 	State        string `json:"state"`
 	Deduplicated bool   `json:"deduplicated"`
+	Replaced     bool   `json:"replaced"`
 	Warning      string `json:"warning,omitempty"`
 }
 
@@ -2865,13 +2866,20 @@ type QueueRedriveArgs struct {
 	Force  *bool  `json:"force,omitempty"`
 }
 
+type QueueKeptTask struct {
+	ID     string `json:"id"`
+	Reason string `json:"reason"`
+}
+
 type QueueRedriven struct {
-	Queue    string `json:"queue"`
-	Redriven int64  `json:"redriven"`
-	Kept     int64  `json:"kept"`
-	More     bool   `json:"more"`
-	Cursor   string `json:"cursor"`
-	Warning  string `json:"warning,omitempty"`
+	Queue               string          `json:"queue"`
+	Redriven            int64           `json:"redriven"`
+	Kept                int64           `json:"kept"`
+	More                bool            `json:"more"`
+	Cursor              string          `json:"cursor"`
+	KeptTasks           []QueueKeptTask `json:"kept_tasks,omitempty"`
+	CancelledDependants []string        `json:"cancelled_dependants,omitempty"`
+	Warning             string          `json:"warning,omitempty"`
 }
 
 type QueueReleaseArgs struct {
@@ -2957,12 +2965,14 @@ type ScheduleCounts struct {
 }
 
 type ScheduleRun struct {
-	Nominal string `json:"nominal"`
-	Fired   string `json:"fired"`
-	Outcome string `json:"outcome"`
-	Task    string `json:"task"`
-	Count   int64  `json:"count"`
-	Detail  string `json:"detail"`
+	Nominal   string `json:"nominal"`
+	Fired     string `json:"fired"`
+	Outcome   string `json:"outcome"`
+	Task      string `json:"task"`
+	Count     int64  `json:"count"`
+	Detail    string `json:"detail"`
+	BlockedBy string `json:"blocked_by"`
+	TaskState string `json:"task_state"`
 }
 
 type Schedule struct {

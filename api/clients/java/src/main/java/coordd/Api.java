@@ -3025,7 +3025,10 @@ public final class Api {
             String queue,
             String state,
             boolean deduplicated,
-            String warning) {}
+            boolean replaced,
+            String warning) {
+        public TaskEnqueued(String id, String queue, String state, boolean deduplicated, String warning) { this(id, queue, state, deduplicated, false, warning); }
+    }
 
     /** The operation {@code queue.extend}. */
     public static QueueExtendArgs queueExtend(String queue, String id, long token) { return new QueueExtendArgs().with("queue", queue).with("id", id).with("token", token); }
@@ -3475,13 +3478,21 @@ public final class Api {
         public QueueRedriveArgs force(boolean force) { return with("force", force); }
     }
 
+    public record QueueKeptTask(
+            String id,
+            String reason) {}
+
     public record QueueRedriven(
             String queue,
             long redriven,
             long kept,
             boolean more,
             String cursor,
-            String warning) {}
+            @JsonName("kept_tasks") List<QueueKeptTask> keptTasks,
+            @JsonName("cancelled_dependants") List<String> cancelledDependants,
+            String warning) {
+        public QueueRedriven(String queue, long redriven, long kept, boolean more, String cursor, String warning) { this(queue, redriven, kept, more, cursor, null, null, warning); }
+    }
 
     /** The operation {@code queue.release}. */
     public static QueueReleaseArgs queueRelease(String queue, String id, long token) { return new QueueReleaseArgs().with("queue", queue).with("id", id).with("token", token); }
@@ -3604,7 +3615,11 @@ public final class Api {
             String outcome,
             String task,
             long count,
-            String detail) {}
+            String detail,
+            @JsonName("blocked_by") String blockedBy,
+            @JsonName("task_state") String taskState) {
+        public ScheduleRun(String nominal, String fired, String outcome, String task, long count, String detail) { this(nominal, fired, outcome, task, count, detail, null, null); }
+    }
 
     public record Schedule(
             String schedule,
