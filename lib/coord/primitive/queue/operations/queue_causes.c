@@ -102,6 +102,13 @@ static bool find_failures(struct queue *queue, struct queue_cause *cause)
     return true;
 }
 
+static struct queue_cause blocked_cause(struct queue *queue)
+{
+    struct task task = oldest_task(queue, TASK_BLOCKED);
+    return CAUSE(queue, CAUSE_DEPENDENCIES, "Tasks are waiting for %s. The oldest is task %" PRIu64 ".",
+                 task.needs ? "their dependencies" : "another run of their schedule", task.id);
+}
+
 struct list queue_causes(struct queue *queue)
 {
     const uint64_t *counts = queue->row.counts;
@@ -109,10 +116,7 @@ struct list queue_causes(struct queue *queue)
     size_t count = 0;
     if (counts[TASK_READY]) causes[count++] = ready_cause(queue);
     if ((counts[TASK_READY] || counts[TASK_SCHEDULED]) && find_failures(queue, &causes[count])) count++;
-    if (counts[TASK_BLOCKED])
-        causes[count++] = CAUSE(queue, CAUSE_DEPENDENCIES,
-                                "Tasks are waiting for their dependencies. The oldest is task %" PRIu64 ".",
-                                oldest_task(queue, TASK_BLOCKED).id);
+    if (counts[TASK_BLOCKED]) causes[count++] = blocked_cause(queue);
     return (struct list){causes, count};
 }
 

@@ -150,6 +150,7 @@ bool task_hold_back(struct queue *queue, struct task *task)
     bool was_aside = task->slot == SLOT_ASIDE;
     if (was_aside) task->slot = SLOT_NONE;
     enum task_state state = task_admit(queue->apply, task);
+    if (state == TASK_BLOCKED) task->expires_ms = 0; /* Its ttl begins when it is ready again. */
     if (state != TASK_READY)
         task_enter(queue, task, state);
     else if (was_aside)
