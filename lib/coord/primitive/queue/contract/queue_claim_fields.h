@@ -51,7 +51,7 @@ struct claimed_task {
 struct queue_next_item {
     struct slice id, result, error;
     uint64_t token, retry_after_ms;
-    bool permanent, result_truncated;
+    bool permanent, result_truncated, explicit_retry_after;
 };
 
 struct queue_next_args {

@@ -12,6 +12,7 @@
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
 #include "coord/primitive/queue/transitions/queue_event.h"
 #include "coord/thresholds.h"
+#include "coord/primitive/queue/rows/key_history.h"
 
 enum { SURPLUS_LOOKS = 2, SHRINKING_LOOKS = 20 };
 
@@ -37,6 +38,8 @@ static void leave_index(struct queue *queue, const struct task *task)
 void task_forget(struct queue *queue, struct task *task)
 {
     CHECK(task_is_terminal(task->state) && !task_is_needed(task));
+    if (task->parents) parents_let_all_go(queue->apply, task);
+    if (task->key_order) key_history_leave(queue->apply, task);
     leave_index(queue, task);
     queue->row.counts[task->state]--;
     queue->changed = true;
