@@ -6,9 +6,9 @@ from pathlib import Path
 
 TEST_FORMS = {"unit": r"test_\w+ \w+", "script": r"\w+/\w+\.script", "sim": r"[1-9]\d*", "handoffs": r"[1-9]\d*",
               "largest": r"[1-9]\d*", "availability": r"[1-9]\d*", "links": r"[1-9]\d*", "crash": r"[1-9]\d*",
-              "pytest": r"\w+\.\w+(\.timing)? test_\w+"}
+              "tasks": r"[1-9]\d*", "pytest": r"\w+\.\w+(\.timing)? test_\w+"}
 TEST_USAGE = ("`unit PROGRAM CASE`, `script AREA/NAME.script`, `sim SEED`, `handoffs SEED`, `largest SEED`, "
-              "`availability SEED`, `links SEED`, `crash SEED` or `pytest TEST CASE`")
+              "`availability SEED`, `links SEED`, `tasks SEED`, `crash SEED` or `pytest TEST CASE`")
 
 
 class Failure(Exception):

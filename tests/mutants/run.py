@@ -23,8 +23,9 @@ CI_SEEDS = 530  # The quick and the full tier run these seeds of the simulator t
 CRASH_RUNS = 8  # The full tier runs these seeds of the crash test.
 TIMEOUT_SECONDS = 1800
 CPU_SECONDS = 60  # for each process; the simulator runs each seed in a separate one
+TASK_HISTORIES = 1000
 TARGETS = {"script": "script_run", "sim": "sim", "handoffs": "sim", "largest": "sim", "availability": "sim",
-           "links": "sim", "crash": "crash"}
+           "links": "sim", "tasks": "sim", "crash": "crash"}
 
 
 def target_of(test: Test) -> str:
@@ -79,6 +80,8 @@ class Runner:
             return passed, output
         if test.kind in ("handoffs", "largest", "availability", "links"):
             return self.execute([str(program), f"--{test.kind}", value])
+        if test.kind == "tasks":
+            return self.execute([str(program), "--tasks", value, str(TASK_HISTORIES)])
         if test.kind == "crash":
             # The program also fails if its runs miss a situation, so it needs all of its usual runs to pass.
             return self.execute([str(program), "--seed", value, "--runs", str(CRASH_RUNS)])

@@ -1,6 +1,6 @@
 /* The simulator's main loop and command line:
  *
- *   sim [-v | -c | --digest] [--handoffs | --largest | --membership | --availability | --links]
+ *   sim [-v | -c | --digest] [--handoffs | --largest | --membership | --availability | --links | --tasks]
  *       [SEED [COUNT [FAILURES [JOBS]]]]
  *
  * It runs COUNT seeds from SEED on, each in its own process, until FAILURES of them have failed, and prints
@@ -9,7 +9,7 @@
  * client succeeded, and fails if an operation is among them. --digest prints only the digest of each run.
  * --handoffs, --largest and --membership replace the random clients and faults with the script of that name in clients/.
  * --availability and --links run the checker in availability/. A batch that checks the operations or the marks includes one
- * such run and one membership script for every five seeds. */
+ * such run and one membership script for every five seeds. --tasks runs a history of the checker in tasks/, without a cluster. */
 #include "tests/sim/availability/availability.h"
 #include "tests/sim/clients/init_commands.h"
 #include "tests/sim/clients/largest.h"
@@ -19,6 +19,7 @@
 #include "tests/sim/digest.h"
 #include "tests/sim/judges/judge_calls.h"
 #include "tests/sim/judges/judge_size.h"
+#include "tests/sim/tasks/history.h"
 #include "tests/sim/world/damage.h"
 #include "tests/sim/world/old_release.h"
 #include "tests/sim/world/schemes.h"
@@ -549,6 +550,8 @@ static bool run_seed(uint64_t seed, struct totals *totals)
             availability_run();
         else if (strcmp(world.script, "--links") == 0)
             link_stories_run();
+        else if (strcmp(world.script, "--tasks") == 0)
+            history_run();
         else
             run_script();
         add_up(totals);
@@ -616,7 +619,7 @@ int main(int argc, char **argv)
     }
     if (argc > 1 && (strcmp(argv[1], "--handoffs") == 0 || strcmp(argv[1], "--largest") == 0 ||
                      strcmp(argv[1], "--membership") == 0 || strcmp(argv[1], "--availability") == 0 ||
-                     strcmp(argv[1], "--links") == 0)) {
+                     strcmp(argv[1], "--links") == 0 || strcmp(argv[1], "--tasks") == 0)) {
         world.script = argv[1];
         argc--;
         argv++;

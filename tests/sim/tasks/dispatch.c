@@ -1,0 +1,221 @@
+/* See dispatch.h. */
+#include "tests/sim/tasks/dispatch.h"
+
+#include "base/memory.h"
+
+/* --- limits --- */
+
+enum scope { OF_QUEUE, OF_GROUP, OF_KEY, SCOPES };
+static const char *const scope_names[SCOPES] = {"queue", "group", "key"};
+
+/* A dispatch, and the rates that it has used. */
+static struct dispatch {
+    struct dispatch *next;
+    const struct known_queue *queue;
+    struct slice names[SCOPES];
+    uint64_t index, at_ms;
+} * dispatches;
+
+static struct slice name_in(const struct known_task *task, enum scope scope)
+{
+    const struct task_options *options = &task->request->options;
+    return (struct slice[]){task->queue->name, options->group, options->key}[scope];
+}
+
+static bool has_rate(const struct known_queue *queue, enum scope scope)
+{
+    return (uint64_t[]){queue->config.rate, queue->config.group_rate, queue->config.key_rate}[scope];
+}
+
+/* The clients set only rates of one task per period. This counts the dispatches after the given entry. */
+static bool has_used_rate(const struct known_task *task, enum scope scope, uint64_t after_index)
+{
+    struct slice name = name_in(task, scope);
+    if (!name.size || !has_rate(task->queue, scope)) return false;
+    for (struct dispatch *dispatch = dispatches; dispatch; dispatch = dispatch->next)
+        if (dispatch->queue == task->queue && slice_equal(dispatch->names[scope], name))
+            return dispatch->index > after_index &&
+                   machine_now_ms() < dispatch->at_ms + task->queue->config.rate_per_ms;
+    return false;
+}
+
+static bool is_full(const struct known_task *task, enum scope scope)
+{
+    const struct queue_config *config = &task->queue->config;
+    uint64_t limit =
+        (uint64_t[]){config->concurrency, config->group_concurrency, config->key_concurrency}[scope];
+    uint64_t claimed = 0;
+    struct slice name = name_in(task, scope);
+    for (struct known_task *other = known.tasks; other; other = other->next)
+        claimed += other->state == TASK_CLAIMED && other->queue == task->queue &&
+                   slice_equal(name_in(other, scope), name);
+    return name.size && limit && claimed >= limit;
+}
+
+static void check_limits(const struct known_task *task, uint64_t index)
+{
+    struct dispatch *dispatch = memory_new(sizeof *dispatch);
+    *dispatch = (struct dispatch){
+        .next = dispatches, .queue = task->queue, .index = index, .at_ms = machine_now_ms()};
+    PROMISE("pause_holds", !task->queue->paused, "task %llu is claimed in a paused queue", ID(task));
+    for (enum scope scope = OF_QUEUE; scope < SCOPES; scope++) {
+        PROMISE("concurrency", !is_full(task, scope), "task %llu exceeds the limit of its %s", ID(task),
+                scope_names[scope]);
+        PROMISE("rate", !has_used_rate(task, scope, task->queue->set_index),
+                "task %llu exceeds the rate of its %s", ID(task), scope_names[scope]);
+        dispatch->names[scope] = name_in(task, scope);
+    }
+    dispatches = dispatch;
+}
+
+/* --- order --- */
+
+static bool awaits_retry(const struct known_task *task)
+{
+    return task->claims && (task->state == TASK_READY || task->state == TASK_SCHEDULED);
+}
+
+/* A task that keeps its group's slot for a retry also goes before an older task that has become ready. */
+static void check_group_order(const struct known_task *task, const struct known_task *older)
+{
+    const struct known_queue *queue = task->queue;
+    bool blocks = queue->config.group_on_fail == GROUP_BLOCK;
+    if (queue->config.group_concurrency != 1 || may_be_overdue(older)) return;
+    if (task->claims && (blocks || task->retry_index < queue->set_index)) return;
+    bool keeps_slot = blocks && awaits_retry(older) && older->retry_index > queue->set_index;
+    PROMISE("group_order", older->state != TASK_READY && !keeps_slot, "task %llu passes task %llu", ID(task),
+            ID(older));
+}
+
+static void check_other_tasks(const struct known_task *task)
+{
+    for (struct known_task *other = known.tasks; other; other = other->next) {
+        if (!other->state || other == task) continue;
+        if (other->id < task->id && in_same_group(task, other)) check_group_order(task, other);
+        if (other->state != TASK_CLAIMED) continue;
+        PROMISE("schedule_does_not_overlap", !in_same_slot(task, other), "task %llu overlaps task %llu",
+                ID(task), ID(other));
+        PROMISE("completed_once", other->request != task->request, "tasks %llu and %llu run the same request",
+                ID(task), ID(other));
+    }
+}
+
+/* --- the conditions of the request --- */
+
+static void check_dependencies(const struct known_task *task)
+{
+    const struct known_request *request = task->request;
+    for (size_t i = 0; i < request->after_count; i++) {
+        const struct known_task *parent = request->after[i];
+        bool may_fail = request->options.on_dep_fail == DEP_FAIL_RUN;
+        PROMISE("dependency_runs_first", has_succeeded(parent) || (may_fail && parent->has_failed),
+                "task %llu runs although task %llu is %s", ID(task), ID(parent),
+                task_state_choices[parent->state - 1]);
+    }
+}
+
+static void check_request(const struct known_task *task)
+{
+    const struct known_request *request = task->request;
+    check_dependencies(task);
+    PROMISE("own_retry_budget", task->failures < request->options.max_attempts,
+            "task %llu runs after its last attempt", ID(task));
+    if (request->forced) return;
+
+    PROMISE("not_before_its_start", machine_now_ms() >= request->start_ms, "task %llu runs too early",
+            ID(task));
+    PROMISE("not_after_its_deadline", !is_past_deadline(request), "task %llu runs too late", ID(task));
+    PROMISE("completed_once", !request->completed, "task %llu repeats completed work", ID(task));
+    for (struct known_request *other = known.requests; other; other = other->next)
+        PROMISE("newest_of_a_key_runs_last",
+                other->number <= request->number || !other->started || !is_same_work(request, other),
+                "task %llu runs payload %.*s after payload %.*s", ID(task),
+                SLICE_ARGS(request->options.content.payload), SLICE_ARGS(other->options.content.payload));
+}
+
+void dispatch_check(const struct known_task *task, uint64_t index)
+{
+    PROMISE("cancel_sticks", !task->cancel_index || task->cancel_index == index,
+            "task %llu runs after its cancellation", ID(task));
+    check_limits(task, index);
+    check_other_tasks(task);
+    if (!task->original) check_request(task);
+}
+
+/* --- what the worker receives --- */
+
+/* A worker completes a task with its payload as the result. */
+static void check_inputs(const struct known_task *task, struct list list)
+{
+    const struct known_request *request = task->request;
+    const struct task_input *inputs = list.items;
+    for (size_t i = 0; i < request->after_count; i++) {
+        const struct known_task *parent = request->after[i];
+        size_t at = 0;
+        while (at < list.count && known_number(inputs[at].id) != parent->id) at++;
+        PROMISE("own_inputs",
+                at < list.count && (parent->state != TASK_DONE ||
+                                    slice_equal(inputs[at].result, parent->request->options.content.payload)),
+                "task %llu lacks the result of task %llu", ID(task), ID(parent));
+    }
+}
+
+void dispatch_check_content(const struct known_task *task, const struct claimed_task *claim)
+{
+    const struct known_request *request = task->request;
+    const struct task_options *options = &request->options;
+    PROMISE("own_payload", slice_equal(claim->content.payload, options->content.payload),
+            "task %llu has payload %.*s", ID(task), SLICE_ARGS(claim->content.payload));
+    PROMISE("own_options",
+            slice_equal(claim->key, options->key) && slice_equal(claim->group, options->group) &&
+                claim->priority == options->priority,
+            "task %llu has a different key, group or priority", ID(task));
+    PROMISE("own_progress", slice_equal(claim->progress, task->progress), "task %llu has checkpoint \"%.*s\"",
+            ID(task), SLICE_ARGS(claim->progress));
+    PROMISE("own_retry_budget", claim->failures == task->failures && claim->losses <= task->losses,
+            "task %llu has a wrong number of failures or losses", ID(task));
+    if (task->original) return;
+
+    PROMISE("own_timeout", claim->timeout_ms == options->timeout_ms, "task %llu has a different timeout",
+            ID(task));
+    PROMISE("own_deadline", request->forced || claim->deadline_ms == request->deadline_ms,
+            "task %llu has a different deadline", ID(task));
+    check_inputs(task, claim->inputs);
+}
+
+/* --- idle workers --- */
+
+/* A task that has crashed workers may have to wait until it can be delivered alone. */
+static bool is_limited(const struct known_task *task)
+{
+    bool limited = task->losses;
+    for (enum scope scope = OF_QUEUE; scope < SCOPES; scope++)
+        limited |= is_full(task, scope) || has_used_rate(task, scope, 0);
+    for (struct known_task *other = known.tasks; other; other = other->next) {
+        limited |= in_same_slot(task, other) && is_unfinished(other);
+        limited |= has_same_key(task, other) && other->state == TASK_CLAIMED && other->cancel_index;
+    }
+    return limited;
+}
+
+static bool has_reason_to_wait(const struct known_task *task)
+{
+    bool waits = is_limited(task);
+    for (struct known_task *other = known.tasks; other; other = other->next)
+        if (in_same_group(task, other))
+            waits |= (other->state == TASK_READY && is_limited(other)) ||
+                     (other->state == TASK_SCHEDULED && other->claims);
+    return waits;
+}
+
+void dispatch_check_idle(const struct known_queue *queue)
+{
+    if (queue->paused) return;
+    for (struct known_claim *claim = known.claims; claim;
+         claim = claim->next) /* Other tasks may wait for a former worker to stop. */
+        if (claim->task->state != TASK_CLAIMED || claim->task->token != claim->token) return;
+    for (struct known_task *task = known.tasks; task; task = task->next)
+        PROMISE("no_idle_worker",
+                task->queue != queue || task->state != TASK_READY || has_reason_to_wait(task),
+                "task %llu is ready, but is not dispatched", ID(task));
+}

@@ -1,0 +1,88 @@
+/* See settled.h. */
+#include "tests/sim/tasks/settled.h"
+
+#include "tests/sim/tasks/known.h"
+
+static void check_counts(const struct known_queue *queue)
+{
+    uint64_t counts[TASK_STATES + 1] = {0}, total = 0;
+    const struct answer *shown = machine_ask("queue.get", "queue=%.*s", SLICE_ARGS(queue->name));
+
+    for (struct known_task *task = known.tasks; task; task = task->next)
+        counts[task->state] += task->queue == queue && !task->deleted;
+    for (size_t state = 1; state <= TASK_STATES; state++) {
+        const char *name = task_state_choices[state - 1];
+        PROMISE("counts_agree", view_number(shown->shape, shown->data, name) == counts[state],
+                "queue %.*s has a wrong count of %s tasks", SLICE_ARGS(queue->name), name);
+        total += counts[state];
+    }
+    shown = machine_ask("queue.list_tasks", "queue=%.*s limit=%llu", SLICE_ARGS(queue->name),
+                        (unsigned long long)total + 1);
+    PROMISE("counts_agree",
+            view_list(shown->shape, shown->data, "tasks").count == total ||
+                view_text(shown->shape, shown->data, "cursor").size,
+            "queue %.*s lists a wrong number of tasks", SLICE_ARGS(queue->name));
+}
+
+static bool holds_key(const struct known_task *task)
+{
+    return is_unfinished(task) && !task->original && !task->cancel_index && !task->shares_key &&
+           (task->request->options.dedup == DEDUP_LIVE || !task->was_claimed);
+}
+
+static void check_task(const struct known_task *task)
+{
+    const struct known_request *request = task->request;
+    if (task->original) return;
+    PROMISE("dead_task_is_copied",
+            task->state != TASK_DEAD || task->deleted || task->copy || !task->queue->config.dead_letter.size,
+            "task %llu has no copy", ID(task));
+    PROMISE("own_backoff",
+            task->state != TASK_SCHEDULED || task->claims || request->start_ms > machine_now_ms(),
+            "task %llu waits beyond its start", ID(task));
+    PROMISE("not_after_its_deadline", !is_unfinished(task) || request->forced || !is_past_deadline(request),
+            "task %llu outlives its deadline", ID(task));
+    for (struct known_task *other = task->next; other; other = other->next)
+        PROMISE("key_is_unique",
+                !holds_key(task) || !holds_key(other) || !is_same_work(request, other->request),
+                "tasks %llu and %llu hold the same key", ID(task), ID(other));
+}
+
+void settled_check(void)
+{
+    for (struct known_queue *queue = known.queues; queue; queue = queue->next) check_counts(queue);
+    for (struct known_task *task = known.tasks; task; task = task->next) check_task(task);
+}
+
+/* --- the end --- */
+
+/* Each dependency has its own reason, or is reported itself. */
+static bool lacks_dependency(const struct known_request *request, bool is_held)
+{
+    for (size_t i = 0; i < request->after_count; i++) {
+        const struct known_task *parent = request->after[i];
+        if (has_succeeded(parent)) continue;
+        if (is_unfinished(parent)) return true;
+        bool may_return = parent->state == TASK_DEAD && !parent->deleted;
+        if (request->options.on_dep_fail != DEP_FAIL_RUN && (may_return || !is_held)) return true;
+    }
+    return false;
+}
+
+static bool may_stay_dead(const struct known_task *task, bool forced)
+{
+    const struct known_request *request = task->request;
+    return lacks_dependency(request, false) ||
+           (!forced && (request->completed || is_past_deadline(request) || is_superseded(request)));
+}
+
+void settled_check_end(bool forced)
+{
+    for (struct known_task *task = known.tasks; task; task = task->next) {
+        if (task->deleted || task->original) continue;
+        bool is_held = !forced && task->state == TASK_BLOCKED && lacks_dependency(task->request, true);
+        PROMISE("nothing_is_stuck",
+                task->state == TASK_DEAD ? may_stay_dead(task, forced) : !is_unfinished(task) || is_held,
+                "task %llu stays %s", ID(task), task_state_choices[task->state - 1]);
+    }
+}
