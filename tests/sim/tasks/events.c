@@ -38,6 +38,9 @@ static void follow_return(struct known_task *task, struct slice payload)
         task->schedule = original->schedule;
         task->request = copy->request;
         task->request->forced |= entry.forces;
+        /* The new task has the settings of its queue. */
+        task->request->options.max_attempts = task->queue->config.max_attempts;
+        task->request->options.timeout_ms = task->request->options.ttl_ms = 0;
         return;
     }
     sim_fail("own_payload: a redrive creates task %llu without returning a copy", ID(task));
@@ -79,6 +82,7 @@ static void follow_replacement(struct known_task *task)
     task->request = task->replacement;
     task->replacement = NULL;
     task->progress = (struct slice){0};
+    task->was_claimed = false;
     task->claims = task->failures = task->losses = 0;
 }
 

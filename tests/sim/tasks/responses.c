@@ -44,7 +44,7 @@ static void inherit(struct known_request *request, const struct known_request *o
     if (request->after_count) return;
     memcpy(request->after, old->after, sizeof request->after);
     request->after_count = old->after_count;
-    request->options.on_dep_fail = old->options.on_dep_fail;
+    if (!request->options.on_dep_fail) request->options.on_dep_fail = old->options.on_dep_fail;
 }
 
 static void follow_enqueue(struct known_queue *queue, const struct task_options *options,
@@ -63,7 +63,11 @@ static void follow_enqueue(struct known_queue *queue, const struct task_options 
             "task %llu absorbs a request whose key it does not hold", ID(task));
     PROMISE("later_step_is_no_duplicate", !waits_for(request, task),
             "task %llu absorbs a request that depends on it", ID(task));
-    if (options->duplicate == DUPLICATE_REPLACE && response->state != TASK_CLAIMED) {
+    PROMISE("own_payload",
+            response->replaced ==
+                (options->duplicate == DUPLICATE_REPLACE && response->state != TASK_CLAIMED),
+            "the response is wrong about the replacement of task %llu", ID(task));
+    if (response->replaced) {
         inherit(request, latest_request(task));
         task->replacement = request;
     } else {
