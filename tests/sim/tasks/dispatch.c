@@ -75,7 +75,8 @@ static bool awaits_retry(const struct known_task *task)
     return task->claims && (task->state == TASK_READY || task->state == TASK_SCHEDULED);
 }
 
-/* A task that keeps its group's slot for a retry also goes before an older task that has become ready. */
+/* A task that keeps its group's slot for a retry also goes before an older task that has become ready. With
+ * group_on_fail=skip, a retry has no position. */
 static void check_group_order(const struct known_task *task, const struct known_task *older)
 {
     const struct known_queue *queue = task->queue;
@@ -83,8 +84,8 @@ static void check_group_order(const struct known_task *task, const struct known_
     if (queue->config.group_concurrency != 1 || may_be_overdue(older)) return;
     if (task->claims && (blocks || task->retry_index < queue->set_index)) return;
     bool keeps_slot = blocks && awaits_retry(older) && older->retry_index > queue->set_index;
-    PROMISE("group_order", older->state != TASK_READY && !keeps_slot, "task %llu passes task %llu", ID(task),
-            ID(older));
+    bool is_next = older->state == TASK_READY && !older->claims;
+    PROMISE("group_order", !is_next && !keeps_slot, "task %llu passes task %llu", ID(task), ID(older));
 }
 
 static void check_other_tasks(const struct known_task *task)
@@ -107,6 +108,7 @@ static void check_dependencies(const struct known_task *task)
     const struct known_request *request = task->request;
     for (size_t i = 0; i < request->after_count; i++) {
         const struct known_task *parent = request->after[i];
+        if (request->forced && parent->deleted) continue;
         bool may_fail = request->options.on_dep_fail == DEP_FAIL_RUN;
         PROMISE("dependency_runs_first", has_succeeded(parent) || (may_fail && parent->has_failed),
                 "task %llu runs although task %llu is %s", ID(task), ID(parent),

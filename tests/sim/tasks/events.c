@@ -5,6 +5,7 @@
 #include "coord/primitive/queue/contract/queue_events.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/schedule/schedule.h"
+#include "coord/thresholds.h"
 #include "tests/sim/tasks/dispatch.h"
 
 /* What the current entry is. */
@@ -38,7 +39,8 @@ static void follow_return(struct known_task *task, struct slice payload)
         task->schedule = original->schedule;
         task->request = copy->request;
         task->request->forced |= entry.forces;
-        /* The new task has the settings of its queue. */
+        /* The new task has the settings of its queue. With `force`, it also runs without its dependencies. */
+        if (entry.forces) task->request->after_count = 0;
         task->request->options.max_attempts = task->queue->config.max_attempts;
         task->request->options.timeout_ms = task->request->options.ttl_ms = 0;
         return;
@@ -66,15 +68,16 @@ static void identify(struct known_task *task)
     }
 }
 
-/* A step that waits for other tasks is no duplicate, so it may have the key of an unfinished task. */
-static void follow_creation(struct known_task *task)
+/* A later step is no duplicate of an earlier one, so both may have the same key. */
+static void follow_shared_key(struct known_task *task)
 {
-    task->made_index = entry.index;
-    if (!task->request) identify(task);
-    if (task->original || (!task->request->after_count && !task->schedule)) return;
-    for (struct known_task *other = known.tasks; other; other = other->next)
-        if (other != task && is_unfinished(other) && is_same_work(task->request, other->request))
+    for (struct known_task *other = known.tasks; other; other = other->next) {
+        if (other == task || !is_unfinished(other) || other->original ||
+            !is_same_work(task->request, other->request))
+            continue;
+        if (task->request->after_count || other->request->after_count || (task->schedule && other->schedule))
             task->shares_key = other->shares_key = true;
+    }
 }
 
 static void follow_replacement(struct known_task *task)
@@ -179,15 +182,15 @@ static void follow_task(const struct event *event)
     sim_trace("    # entry %llu: task %llu of %.*s: %s", (unsigned long long)entry.index, ID(task),
               SLICE_ARGS(task->queue->name), event->kind->name);
 
-    if (!task->state)
-        follow_creation(task);
-    else if (task->replacement && task->state != TASK_CLAIMED)
-        follow_replacement(task);
+    if (!task->state) task->made_index = entry.index;
+    if (!task->request) identify(task);
+    if (task->state && task->state != TASK_CLAIMED && task->replacement) follow_replacement(task);
     if (slice_is(data->reason, "its schedule fired again") && !task->cancel_index) {
         task->cancel_index = entry.index;
         task->needs_successor = true;
     }
     if (code <= TASK_STATES) follow_state(task, code, data);
+    if (is_unfinished(task) && !task->original) follow_shared_key(task);
     if (code == QUEUE_TASK_FORGOTTEN) follow_deletion(task);
 }
 
@@ -200,14 +203,19 @@ static bool is_running(const struct known_task *task)
     return task->state == TASK_CLAIMED;
 }
 
+/* One run can set aside only a limited number of tasks in former queues. */
 static void check_skipped_run(const struct event *event)
 {
     const struct known_schedule *schedule = known_schedule(slice_skip(event->path, strlen("/schedules/")));
     if (view_number(event->kind->kept, event->data, "outcome") != RUN_SKIPPED_OVERLAP) return;
     bool is_blocked = false;
-    for (struct known_task *task = known.tasks; task; task = task->next)
-        is_blocked |= task->schedule == schedule &&
-                      (is_running(task) || (is_unfinished(task) && task->queue == schedule->queue));
+    size_t unfinished = 0;
+    for (struct known_task *task = known.tasks; task; task = task->next) {
+        if (task->schedule != schedule) continue;
+        unfinished += is_unfinished(task);
+        is_blocked |= is_running(task) || (is_unfinished(task) && task->queue == schedule->queue) ||
+                      unfinished > thresholds.task_step;
+    }
     sim_trace("    # entry %llu: schedule %.*s skips a run", (unsigned long long)entry.index,
               SLICE_ARGS(schedule->name));
     PROMISE("schedule_keeps_running", is_blocked && view_number(event->kind->kept, event->data, "nominal"),

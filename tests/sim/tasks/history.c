@@ -441,19 +441,22 @@ static void begin(void)
 
 /* --- the end --- */
 
-/* Returns whether anything has happened. The workers leave the dead-letter copies to the redrive. */
+static bool work_on(const char *queue)
+{
+    return claim_from(queue, "worker=a ttl=50s max=3");
+}
+
+/* Returns whether anything has happened. The workers take only the copies that even `force` cannot return. */
 static bool work_and_redrive(bool forced)
 {
-    bool progress = known.claims;
+    const char *force = forced ? " force=true" : "";
+    bool had_claims = known.claims;
     while (known.claims) finish_claim(&known.claims, true);
     machine_advance(0);
-    for (struct known_queue *queue = known.queues; queue; queue = queue->next) {
-        char name[] = {(char)queue->name.data[0], 0};
-        if (!slice_is(queue->name, DEAD_LETTERS))
-            progress |= claim_from(slice_is(queue->name, "q") ? "q" : "r", "worker=a ttl=50s max=3");
-        if (!progress) progress = redrive_all(name, forced ? " force=true" : "");
-    }
-    return progress || known.claims;
+    if (work_on("q") || (enabled[SECOND_QUEUE] && work_on("r")) || had_claims) return true;
+    if (enabled[DEAD_LETTER] && redrive_all(DEAD_LETTERS, force)) return true;
+    if (redrive_all("q", force) || (enabled[SECOND_QUEUE] && redrive_all("r", force))) return true;
+    return known.claims || (forced && enabled[DEAD_LETTER] && work_on(DEAD_LETTERS));
 }
 
 static bool has_unfinished_task(void)
