@@ -195,7 +195,9 @@ static bool is_limited(const struct known_task *task)
         limited |= is_full(task, scope) || has_used_rate(task, scope, 0);
     for (struct known_task *other = known.tasks; other; other = other->next) {
         limited |= in_same_slot(task, other) && is_unfinished(other);
-        limited |= has_same_key(task, other) && other->state == TASK_CLAIMED && other->cancel_index;
+        limited |=
+            has_same_key(task, other) && ((other->state == TASK_CLAIMED && other->cancel_index) ||
+                                          (awaits_retry(other) && task->queue->config.key_concurrency));
     }
     return limited;
 }

@@ -226,8 +226,8 @@ static void check_successor(struct known_task *task)
 {
     bool found = false;
     for (struct known_task *other = known.tasks; other; other = other->next)
-        found |= task->schedule && other->schedule == task->schedule && other->id > task->id &&
-                 other->made_index == entry.index;
+        found |= task->schedule && other->schedule == task->schedule && is_unfinished(other) &&
+                 !other->cancel_index;
     PROMISE("schedule_cancels_only_for_a_successor", found, "task %llu has no successor", ID(task));
     task->needs_successor = false;
 }

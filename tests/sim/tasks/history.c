@@ -66,6 +66,7 @@ struct line {
 
 static struct line fixed_settings; /* The settings that apply to a task when it is enqueued or dies. */
 static unsigned last_payload;
+static bool has_small_slices; /* A claim may then use up its slice of work before it finds a task. */
 
 static bool sometimes(enum feature feature, unsigned percent)
 {
@@ -194,7 +195,7 @@ static bool claim_from(const char *queue, const char *options)
     const struct answer *answer = machine_ask("queue.claim", "queue=%s %s", queue, options);
     if (answer && answer->outcome == OUTCOME_OK && view_list(answer->shape, answer->data, "tasks").count)
         return true;
-    if (is_settled) dispatch_check_idle(known_queue(slice_text(queue)));
+    if (is_settled && !has_small_slices) dispatch_check_idle(known_queue(slice_text(queue)));
     return false;
 }
 
@@ -300,7 +301,7 @@ static void transact(void)
 static void set_queue(const char *queue)
 {
     struct line line = fixed_settings;
-    add(&line, " backoff=%s", ONE_OF("0s", "4s", "4s"));
+    add(&line, " backoff_max=20s backoff=%s", ONE_OF("0s", "4s", "4s"));
     if (sometimes(GROUPS, 25)) add(&line, " group_concurrency=%s", ONE_OF("0", "2"));
     if (!strstr(line.text, "group_concurrency") && sometimes(GROUPS, 30)) add(&line, " group_on_fail=skip");
     if (sometimes(RATES, 70)) add(&line, " rate_per=10s %s=1", ONE_OF("rate", "group_rate", "key_rate"));
@@ -422,7 +423,8 @@ static void take_step(void)
 
 static void begin(void)
 {
-    if (draw(4) == 0) thresholds = thresholds_drawn(world.seed);
+    has_small_slices = draw(4) == 0;
+    if (has_small_slices) thresholds = thresholds_drawn(world.seed);
     uint64_t percent = 15 + draw(45);
     for (enum feature feature = ALWAYS; feature < FEATURES; feature++) enabled[feature] = draw(100) < percent;
     enabled[ALWAYS] = true;
@@ -470,9 +472,10 @@ static void work_off(bool forced)
 {
     for (unsigned round = 0, idle = 0; !idle || (idle < IDLE_ROUNDS && has_unfinished_task()); round++) {
         PROMISE("nothing_is_stuck", round < ROUNDS_MAX, "the workers and redrives do not come to an end");
-        idle = work_and_redrive(forced) ? 0 : idle + 1;
         machine_advance(idle ? ROUND_MS : 0);
+        idle = work_and_redrive(forced) ? 0 : idle + 1;
     }
+    machine_advance(0);
     settled_check();
     settled_check_end(forced);
 }
