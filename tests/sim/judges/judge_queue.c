@@ -272,7 +272,7 @@ static void told(const struct apply *apply, const struct operation *operation, c
                      result->data);
 }
 
-static const void *args_of(const struct command *command)
+const void *model_args(const struct command *command)
 {
     const struct guarded_args *guarded = command->args;
     if (command->operation != operation_guarded) return command->args;
@@ -320,7 +320,7 @@ static void judge_answer(const struct apply *apply, const struct command *comman
         note_offer(answer);
         return;
     }
-    const void *args = args_of(command);
+    const void *args = model_args(command);
     struct operation_result result = {
         .outcome = answer->outcome, .shape = answer->shape, .data = answer->data};
     told(apply, model_operation(command), args, &result);
@@ -509,7 +509,7 @@ void judge_queue_entry(struct apply *apply, const struct command *command)
     for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         judge_answer(apply, command, answer);
     if (any && strcmp(model_operation(command)->name, "queue.next") == 0)
-        judge_next(apply, model_operation(command), args_of(command), NULL);
+        judge_next(apply, model_operation(command), model_args(command), NULL);
     if (any || apply->lease_changes.first) judge_tasks(apply, command);
     note_gone(command);
     look_again(apply, command);
@@ -524,12 +524,16 @@ size_t judge_queue_count(void)
     return count;
 }
 
+/* Only a redrive can release such a task, and the sweepers send none. */
 static bool held_up(const struct model_task *task)
 {
     if (task->state != TASK_BLOCKED || task->on_dep_fail != DEP_FAIL_HOLD) return false;
     for (size_t i = 0; i < task->after_count; i++) {
         const struct model_task *parent = model_find(task->after[i]);
-        if (parent && !model_live(parent) && parent->last_state != TASK_DONE) return true;
+        if (!parent || model_live(parent) || parent->last_state == TASK_DONE) continue;
+        if (parent->last_state == TASK_DEAD ? parent->copy_done_index < parent->changed_index
+                                            : task->may_be_held_forever)
+            return true;
     }
     return false;
 }

@@ -3,7 +3,7 @@
  *
  * Held of each: it is made once, under an id above all before; it is handed out only when ready, never before
  * its time, not while its queue is paused, and no more often than it may be tried; of a group with one slot
- * in the order of ids, one after the other, and nobody passes one that is to be tried again; of groups, keys
+ * in the order of ids, one after the other, and no newer task passes one that is to be tried again; of groups, keys
  * and queues never more at once than their limit, nor faster than their rate; it leaves the state blocked
  * when all that it waited for is over; what is over stays so unless it is redriven, and is forgotten no
  * sooner than its queue says. */
@@ -125,6 +125,27 @@ void model_look(struct model_task *task)
     task->max_losses = view_number(answer->shape, answer->data, "max_losses");
 }
 
+static void read_group_and_needs(struct model_task *task, const struct answer *shown)
+{
+    struct list after = view_list(shown->shape, shown->data, "after");
+    copy_name(task->group, view_text(shown->shape, shown->data, "group"));
+    task->on_dep_fail = view_number(shown->shape, shown->data, "on_dep_fail");
+    task->after_count = 0;
+    for (size_t i = 0; i < after.count && i < MODEL_AFTER; i++) {
+        char digits[24];
+        copy_name(digits, ((const struct slice *)after.items)[i]);
+        task->after[task->after_count++] = strtoull(digits, NULL, 10);
+    }
+}
+
+static struct model_task *original_of(struct slice origin)
+{
+    char text[MODEL_NAME + 24];
+    snprintf(text, sizeof text, "%.*s", SLICE_ARGS(origin));
+    const char *slash = strrchr(text, '/');
+    return slash ? model_find(strtoull(slash + 1, NULL, 10)) : NULL;
+}
+
 static struct model_task *make(const struct apply *apply, uint64_t id, struct slice queue_name)
 {
     char name[MODEL_NAME];
@@ -133,6 +154,7 @@ static struct model_task *make(const struct apply *apply, uint64_t id, struct sl
     struct model_task *task = memory_new(sizeof *task);
     *task =
         (struct model_task){.next = newest, .id = id, .queue = model_queue(name), .made_index = apply->index};
+    task->may_be_held_forever = !rule_holds(apply, RULE_HOLD_ONLY_IF_DEAD);
     newest = task;
     map_put(&tasks, id, task);
     const struct answer *answer = show(task);
@@ -140,18 +162,28 @@ static struct model_task *make(const struct apply *apply, uint64_t id, struct sl
     const struct record *shape = answer->shape;
     task->shown = true;
     model_look(task);
-    copy_name(task->group, view_text(shape, answer->data, "group"));
+    read_group_and_needs(task, answer);
     copy_name(task->key, view_text(shape, answer->data, "key"));
-    task->on_dep_fail = view_number(shape, answer->data, "on_dep_fail");
     task->scheduled = slice_starts_with(view_text(shape, answer->data, "origin"), SLICE("@"));
     task->is_copy = !task->scheduled && view_text(shape, answer->data, "origin").size;
-    struct list after = view_list(shape, answer->data, "after");
-    for (size_t i = 0; i < after.count && i < MODEL_AFTER; i++) {
-        char digits[24];
-        copy_name(digits, ((const struct slice *)after.items)[i]);
-        task->after[task->after_count++] = strtoull(digits, NULL, 10);
-    }
+    if (task->is_copy) task->original = original_of(view_text(shape, answer->data, "origin"));
     return task;
+}
+
+static bool may_replace(const struct command *command)
+{
+    const char *name = model_operation(command)->name;
+    return strncmp(name, "queue.enqueue", 13) == 0 || strcmp(name, "txn") == 0;
+}
+
+/* A replacement is a new task with the old ID. The checker in ../tasks compares it with its request. */
+static void follow_replacement(const struct apply *apply, struct model_task *task)
+{
+    const struct answer *shown = show(task);
+    if (shown->outcome != OUTCOME_OK) return;
+    read_group_and_needs(task, shown);
+    uint64_t new_claims = view_number(shown->shape, shown->data, "token") == apply->index;
+    if (view_number(shown->shape, shown->data, "attempts") == new_claims) task->claims = task->releases = 0;
 }
 
 /* --- handing out --- */
@@ -169,12 +201,14 @@ static bool blocks_group(const struct model_task *task)
 
 /* `freed`: index at which the slot of its group was last given back. Who was ready before this one could have
  * the slot, and has a lower id, goes first. */
-static void judge_order(const struct model_task *task, const struct model_task *other, uint64_t freed)
+static void judge_order(const struct apply *apply, const struct model_task *task,
+                        const struct model_task *other, uint64_t freed)
 {
     if (claimed(other))
         sim_fail("tasks %llu and %llu of group %s are claimed at once", (number)task->id, (number)other->id,
                  task->group);
-    if (task->queue->config.group_on_fail == GROUP_BLOCK && blocks_group(other))
+    bool may_pass_retry = task->id < other->id && rule_holds(apply, RULE_GROUP_ORDER_HOLDS);
+    if (task->queue->config.group_on_fail == GROUP_BLOCK && blocks_group(other) && !may_pass_retry)
         sim_fail("task %llu passes %llu of its group, which is to be tried again", (number)task->id,
                  (number)other->id);
     uint64_t since = freed > task->changed_index ? freed : task->changed_index;
@@ -183,7 +217,7 @@ static void judge_order(const struct model_task *task, const struct model_task *
         sim_fail("task %llu is handed out before %llu of its group", (number)task->id, (number)other->id);
 }
 
-static void judge_group(const struct model_task *task)
+static void judge_group(const struct apply *apply, const struct model_task *task)
 {
     uint64_t freed = 0;
     if (task->queue->config.group_concurrency != 1 || !task->group[0]) return;
@@ -192,7 +226,7 @@ static void judge_group(const struct model_task *task)
             if (other == task || other->queue != task->queue || strcmp(task->group, other->group) != 0)
                 continue;
             if (round == 1)
-                judge_order(task, other, freed);
+                judge_order(apply, task, other, freed);
             else if (other->left_index > freed)
                 freed = other->left_index;
         }
@@ -310,7 +344,7 @@ static void hand_out(const struct apply *apply, const struct command *command, s
     if (queue->paused && !may_have_set(command))
         sim_fail("task %llu is handed out while its queue is paused", (number)task->id);
     if (queue->exact && !may_have_set(command)) judge_limits(task);
-    if (steady) judge_group(task);
+    if (steady) judge_group(apply, task);
     if (steady && rule_holds(apply, RULE_QUEUE_LIMITS) && !goes_on(apply, command, task))
         judge_rates(apply, task);
     task->lanes_passed = false;
@@ -334,12 +368,25 @@ static const unsigned allowed[TASK_STATES + 1] = {
     [TASK_DEAD] = TO(TASK_READY) | TO(TASK_BLOCKED),
 };
 
-/* What was forgotten before the task was redriven counts as done. */
+/* From level 11, a task that is about to become ready may have to wait or be cancelled instead. */
+static bool is_allowed(const struct apply *apply, const struct command *command,
+                       const struct model_task *task, uint64_t state)
+{
+    unsigned states = allowed[task->state];
+    if (rule_holds(apply, RULE_DEAD_SUSPENDED) && (states & TO(TASK_READY) || task->state == TASK_READY))
+        states |= (TO(TASK_BLOCKED) | TO(TASK_SCHEDULED)) & ~TO(task->state);
+    if (rule_holds(apply, RULE_REPLACEMENTS_NEW) && may_replace(command) && model_live(task) &&
+        !claimed(task))
+        states |= TO(task->state);
+    return states & TO(state);
+}
+
 static void judge_needs(const struct model_task *task)
 {
     for (size_t i = 0; i < task->after_count; i++) {
         const struct model_task *parent = model_find(task->after[i]);
-        if (!parent || !parent->state) continue;
+        if (!parent || (!parent->state && task->forced)) continue;
+        if (parent->copy_done_index && task->on_dep_fail == DEP_FAIL_HOLD) continue;
         if (!parent->was_over) /* one that was redriven since counts once */
             sim_fail("task %llu goes on before %llu, which it waits for, is over", (number)task->id,
                      (number)parent->id);
@@ -349,18 +396,22 @@ static void judge_needs(const struct model_task *task)
     }
 }
 
-static void redriven(struct model_task *task)
+/* Below level 11, every redrive acts like one with `force`. A transaction may contain such a redrive. */
+static void redriven(const struct apply *apply, const struct command *command, struct model_task *task)
 {
-    task->claims = task->releases = task->deadline_ms = task->expires_ms = 0;
+    const struct operation *operation = model_operation(command);
+    task->forced = !rule_holds(apply, RULE_DEAD_SUSPENDED) || strcmp(operation->name, "queue.redrive") != 0 ||
+                   view_bool(operation->args, model_args(command), "force");
+    task->claims = task->releases = task->expires_ms = 0;
+    if (task->forced) task->deadline_ms = 0;
+    if (task->deadline_ms && task->deadline_ms <= apply->time_ms)
+        sim_fail("task %llu is redriven after its deadline", (number)task->id);
 }
 
 static bool forces_one_task(const struct command *command)
 {
     const struct record *shape = model_operation(command)->args;
-    const void *args = command->operation == operation_guarded
-                           ? operation_part(operation_guarded, command->args, 0)->args
-                           : command->args;
-    return view_bool(shape, args, "force") && view_text(shape, args, "id").size;
+    return view_bool(shape, model_args(command), "force") && view_text(shape, model_args(command), "id").size;
 }
 
 /* A duplicate may bring another time for the task that is there, if nobody has tried it; and who waits to be
@@ -368,7 +419,7 @@ static bool forces_one_task(const struct command *command)
 static bool may_have_another_time(const struct command *command, const struct model_task *task)
 {
     const char *name = model_operation(command)->name;
-    return strncmp(name, "queue.enqueue", 13) == 0 || strcmp(name, "txn") == 0 ||
+    return may_replace(command) ||
            (strcmp(name, "queue.redrive") == 0 && (task->token || forces_one_task(command)));
 }
 
@@ -393,7 +444,7 @@ static void judge_backlog(const struct apply *apply, struct model_task *task, ui
     task->doomed = false;
     if (!task_has_failed(state) || apply->level < 8) return;
 
-    for (struct model_task *child = newest; child != task; child = child->next)
+    for (struct model_task *child = newest; child; child = child->next)
         for (size_t i = 0; child->state == TASK_BLOCKED && i < child->after_count; i++)
             child->doomed |= child->after[i] == task->id && child->on_dep_fail == DEP_FAIL_CANCEL;
 }
@@ -403,7 +454,7 @@ static void judge_change(const struct apply *apply, const struct command *comman
 {
     bool returns_dead_copy = task->is_copy && task->state == TASK_DEAD && state == TASK_CANCELLED &&
                              strcmp(model_operation(command)->name, "queue.redrive") == 0;
-    if (!(returns_dead_copy || (allowed[task->state] & TO(state))) || (!task->state && task->last_state))
+    if (!(returns_dead_copy || is_allowed(apply, command, task, state)) || (!task->state && task->last_state))
         sim_fail("task %llu goes from state %llu to %llu", (number)task->id, (number)task->state,
                  (number)state);
     if (task->state == TASK_SCHEDULED && state == TASK_READY && apply->time_ms < task->starts_ms &&
@@ -412,6 +463,7 @@ static void judge_change(const struct apply *apply, const struct command *comman
                  (number)(task->starts_ms - apply->time_ms));
     if (task->state == TASK_READY && state == TASK_SCHEDULED && !may_have_another_time(command, task))
         sim_fail("task %llu was ready, and has to wait again", (number)task->id);
+    if (task->state == TASK_DEAD && !returns_dead_copy) redriven(apply, command, task);
     bool unblocked = task->state == TASK_BLOCKED && (state == TASK_READY || state == TASK_SCHEDULED);
     bool redriven_unbegun = task->state == TASK_DEAD && state == TASK_READY && !task->token;
     if (unblocked) mark(MARK_TASK_UNBLOCKED);
@@ -425,7 +477,8 @@ static void judge_change(const struct apply *apply, const struct command *comman
     if (state == TASK_DONE)
         task->queue->lost[0] = task->queue->lost[task->worker] =
             (struct model_lost){.done_index = apply->index};
-    if (task->state == TASK_DEAD && !returns_dead_copy) redriven(task);
+    if (state == TASK_DONE && task->original && rule_holds(apply, RULE_DEAD_SUSPENDED))
+        task->original->copy_done_index = apply->index;
     if (state == TASK_CLAIMED) hand_out(apply, command, task);
 }
 
@@ -438,6 +491,14 @@ static uint64_t kept_ms(const struct model_task *task)
     return task->state == TASK_DEAD ? config->retain_dead_ms : config->retain_cancelled_ms;
 }
 
+static bool may_delete_any(const struct command *command)
+{
+    static const char *const names[] = {"queue.purge", "queue.delete", "queue.redrive", "txn"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(model_operation(command)->name, names[i]) == 0) return true;
+    return command->operation == operation_deferred;
+}
+
 static void forget(const struct apply *apply, const struct command *command, struct model_task *task)
 {
     bool by_time = command->operation == operation_timer;
@@ -447,7 +508,9 @@ static void forget(const struct apply *apply, const struct command *command, str
     for (const struct model_task *other = newest; other; other = other->next)
         same += other->queue == task->queue && other->state == task->state;
     bool surplus = same > task->queue->config.retain_max;
-    if (by_time && !surplus && apply->time_ms < task->changed_ms + kept_ms(task))
+    bool is_retained = task->state == TASK_DEAD && rule_holds(apply, RULE_PROMISES_RETAINED);
+    bool needs_time = is_retained ? !may_delete_any(command) : by_time && !surplus;
+    if (needs_time && apply->time_ms < task->changed_ms + kept_ms(task))
         sim_fail("task %llu is forgotten %llu ms after it was over", (number)task->id,
                  (number)(apply->time_ms - task->changed_ms));
     task->state = 0;
@@ -502,6 +565,9 @@ void model_event(const struct apply *apply, const struct command *command, const
         forget(apply, command, task);
         return;
     }
+    if (task && model_live(task) && !claimed(task) && may_replace(command) &&
+        rule_holds(apply, RULE_REPLACEMENTS_NEW))
+        follow_replacement(apply, task);
     if (state > TASK_STATES) {
         if (!task || state != QUEUE_TASK_CANCEL_REQUESTED) return;
         judge_cancelled(apply, event, task);

@@ -34,8 +34,12 @@ struct model_task {
     bool was_over; /* once */
     bool replaced; /* its limits may have been lowered behind its attempts */
     uint64_t made_index;
-    bool scheduled;                  /* a schedule made it */
-    bool is_copy;                    /* It is the dead-letter copy of another task. */
+    bool scheduled;              /* a schedule made it */
+    bool is_copy;                /* It is the dead-letter copy of another task. */
+    struct model_task *original; /* Of a copy. */
+    uint64_t copy_done_index;    /* From level 11, the entry that completed its copy. */
+    bool forced;                 /* Its latest redrive may ignore its deadline and deleted parents. */
+    bool may_be_held_forever;    /* It is from level 1, which held tasks for parents that cannot return. */
     uint64_t left_index, left_lease; /* its last claim was over then; on what it hung */
     uint64_t left_token, left_state; /* its token; what it became */
     bool lanes_passed;        /* Its last claim reached no worker, so it need not wait for its lanes again. */
@@ -60,6 +64,7 @@ struct model_task {
 };
 
 const struct operation *model_operation(const struct command *command); /* within a guard */
+const void *model_args(const struct command *command);
 struct model_task *model_find(uint64_t id);
 struct model_task *model_all(void);
 struct model_queue *model_queue(const char *name);

@@ -56,33 +56,34 @@ void settled_check(void)
 
 /* --- the end --- */
 
-/* Each dependency has its own reason, or is reported itself. */
-static bool lacks_dependency(const struct known_request *request, bool is_held)
+/* Whether a chain of dependencies leads to a task that has failed. A cycle does not. With `is_held`, that task must be
+ * able to return. A dead task must have its own reason to stay. */
+static bool lacks_dependency(const struct known_request *request, bool is_held, size_t depth)
 {
-    for (size_t i = 0; i < request->after_count; i++) {
+    enum { DEPTH_MAX = 20 };
+    for (size_t i = 0; i < request->after_count && depth < DEPTH_MAX; i++) {
         const struct known_task *parent = request->after[i];
         if (has_succeeded(parent)) continue;
-        if (is_unfinished(parent)) return true;
         bool may_return = parent->state == TASK_DEAD && !parent->deleted;
-        if (request->options.on_dep_fail != DEP_FAIL_RUN && (may_return || !is_held)) return true;
+        if (is_unfinished(parent) ? parent->original || lacks_dependency(parent->request, true, depth + 1)
+                                  : request->options.on_dep_fail != DEP_FAIL_RUN && (may_return || !is_held))
+            return true;
     }
     return false;
 }
 
-static bool may_stay_dead(const struct known_task *task, bool forced)
+static bool may_stay(const struct known_task *task, bool forced)
 {
     const struct known_request *request = task->request;
-    return lacks_dependency(request, false) ||
+    if (task->state == TASK_BLOCKED) return lacks_dependency(request, true, 0);
+    if (task->state != TASK_DEAD) return task_is_terminal(task->state);
+    return lacks_dependency(request, false, 0) ||
            (!forced && (request->completed || is_past_deadline(request) || is_superseded(request)));
 }
 
 void settled_check_end(bool forced)
 {
-    for (struct known_task *task = known.tasks; task; task = task->next) {
-        if (task->deleted || task->original) continue;
-        bool is_held = !forced && task->state == TASK_BLOCKED && lacks_dependency(task->request, true);
-        PROMISE("nothing_is_stuck",
-                task->state == TASK_DEAD ? may_stay_dead(task, forced) : !is_unfinished(task) || is_held,
+    for (struct known_task *task = known.tasks; task; task = task->next)
+        PROMISE("nothing_is_stuck", task->deleted || task->original || may_stay(task, forced),
                 "task %llu stays %s", ID(task), task_state_choices[task->state - 1]);
-    }
 }
