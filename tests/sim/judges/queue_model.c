@@ -368,13 +368,13 @@ static const unsigned allowed[TASK_STATES + 1] = {
     [TASK_DEAD] = TO(TASK_READY) | TO(TASK_BLOCKED),
 };
 
-/* From level 11, a task that is about to become ready may have to wait or be cancelled instead. */
+/* From level 11, a task that is about to become ready may have to wait instead. */
 static bool is_allowed(const struct apply *apply, const struct command *command,
                        const struct model_task *task, uint64_t state)
 {
     unsigned states = allowed[task->state];
     if (rule_holds(apply, RULE_DEAD_SUSPENDED) && (states & TO(TASK_READY) || task->state == TASK_READY))
-        states |= (TO(TASK_BLOCKED) | TO(TASK_SCHEDULED)) & ~TO(task->state);
+        states |= TO(TASK_BLOCKED) | (TO(TASK_SCHEDULED) & ~TO(task->state));
     if (rule_holds(apply, RULE_REPLACEMENTS_NEW) && may_replace(command) && model_live(task) &&
         !claimed(task))
         states |= TO(task->state);
@@ -396,14 +396,15 @@ static void judge_needs(const struct model_task *task)
     }
 }
 
-/* Below level 11, every redrive acts like one with `force`. A transaction may contain such a redrive. */
+/* Below level 11, every redrive acts like one with `force`. A transaction may contain such a redrive.
+ * A redrive by ID overrides a passed deadline. */
 static void redriven(const struct apply *apply, const struct command *command, struct model_task *task)
 {
     const struct operation *operation = model_operation(command);
     task->forced = !rule_holds(apply, RULE_DEAD_SUSPENDED) || strcmp(operation->name, "queue.redrive") != 0 ||
                    view_bool(operation->args, model_args(command), "force");
     task->claims = task->releases = task->expires_ms = 0;
-    if (task->forced) task->deadline_ms = 0;
+    if (task->forced || view_text(operation->args, model_args(command), "id").size) task->deadline_ms = 0;
     if (task->deadline_ms && task->deadline_ms <= apply->time_ms)
         sim_fail("task %llu is redriven after its deadline", (number)task->id);
 }

@@ -122,11 +122,12 @@ static void check_request(const struct known_task *task)
     check_dependencies(task);
     PROMISE("own_retry_budget", task->failures < request->options.max_attempts,
             "task %llu runs after its last attempt", ID(task));
+    PROMISE("not_after_its_deadline", !is_past_deadline(request), "task %llu runs too late", ID(task));
     if (request->forced) return;
 
     PROMISE("not_before_its_start", machine_now_ms() >= request->start_ms, "task %llu runs too early",
             ID(task));
-    PROMISE("not_after_its_deadline", !is_past_deadline(request), "task %llu runs too late", ID(task));
+
     PROMISE("completed_once", !request->completed, "task %llu repeats completed work", ID(task));
     for (struct known_request *other = known.requests; other; other = other->next)
         PROMISE("newest_of_a_key_runs_last",
@@ -180,8 +181,8 @@ void dispatch_check_content(const struct known_task *task, const struct claimed_
 
     PROMISE("own_timeout", claim->timeout_ms == options->timeout_ms, "task %llu has a different timeout",
             ID(task));
-    PROMISE("own_deadline", request->forced || claim->deadline_ms == request->deadline_ms,
-            "task %llu has a different deadline", ID(task));
+    PROMISE("own_deadline", claim->deadline_ms == request->deadline_ms, "task %llu has a different deadline",
+            ID(task));
     check_inputs(task, claim->inputs);
 }
 

@@ -12,7 +12,7 @@
 static struct entry {
     const struct apply *apply;
     uint64_t index;
-    bool purges, redrives, forces;
+    bool purges, redrives, forces, names_task;
 } entry;
 
 /* The names of the queues have one letter, so the path of a task is "/queues/q/tasks/ID". */
@@ -20,6 +20,13 @@ static struct known_task *task_of(const struct event *event)
 {
     struct known_queue *queue = known_queue(slice_of(event->path.data + strlen("/queues/"), 1));
     return known_task(known_number(slice_skip(event->path, strlen("/queues/q/tasks/"))), queue);
+}
+
+/* A redrive with `force` or by ID overrides a deadline that has passed. */
+static void follow_redrive(struct known_request *request)
+{
+    request->forced |= entry.forces;
+    if ((entry.forces || entry.names_task) && is_past_deadline(request)) request->deadline_ms = 0;
 }
 
 /* --- new tasks --- */
@@ -38,7 +45,7 @@ static void follow_return(struct known_task *task, struct slice payload)
         original->copy = NULL;
         task->schedule = original->schedule;
         task->request = copy->request;
-        task->request->forced |= entry.forces;
+        follow_redrive(task->request);
         /* The new task has the settings of its queue. With `force`, it also runs without its dependencies. */
         if (entry.forces) task->request->after_count = 0;
         task->request->options.max_attempts = task->queue->config.max_attempts;
@@ -154,8 +161,8 @@ static void follow_state(struct known_task *task, uint64_t state, const struct t
         task->claims = task->failures = task->losses = 0;
         task->copy = NULL;
     }
-    if (entry.forces && !task->original && (task->state == TASK_DEAD || task->state == TASK_SCHEDULED))
-        task->request->forced = true;
+    bool is_redriven = task->state == TASK_DEAD || (task->state == TASK_SCHEDULED && entry.names_task);
+    if (is_redriven && !task_is_terminal(state) && !task->original) follow_redrive(task->request);
 
     if (state == TASK_CLAIMED) {
         dispatch_check(task, entry.index);
@@ -240,6 +247,7 @@ void events_follow_entry(const struct apply *apply, const struct command *comman
                            .purges = strcmp(operation->name, "queue.purge") == 0,
                            .redrives = strcmp(operation->name, "queue.redrive") == 0};
     entry.forces = entry.redrives && view_bool(operation->args, command->args, "force");
+    entry.names_task = entry.redrives && view_text(operation->args, command->args, "id").size;
     CHAIN_EACH (event, &apply->events, link) {
         if (event->primitive == &queue_primitive) follow_task(event);
         if (event->primitive == &schedule_primitive && event->kind->code == SCHEDULE_SKIPPED)

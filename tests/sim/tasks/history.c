@@ -448,7 +448,15 @@ static bool work_on(const char *queue)
     return claim_from(queue, "worker=a ttl=50s max=3");
 }
 
-/* Returns whether anything has happened. The workers take only the copies that even `force` cannot return. */
+static bool any_depends_on_copy(void)
+{
+    for (const struct known_request *request = known.requests; request; request = request->next)
+        for (size_t i = 0; i < request->after_count; i++)
+            if (request->after[i]->original) return true;
+    return false;
+}
+
+/* Returns whether anything has happened. The workers leave the copies to the redrives for as long as they can. */
 static bool work_and_redrive(bool forced)
 {
     const char *force = forced ? " force=true" : "";
@@ -458,7 +466,8 @@ static bool work_and_redrive(bool forced)
     if (work_on("q") || (enabled[SECOND_QUEUE] && work_on("r")) || had_claims) return true;
     if (enabled[DEAD_LETTER] && redrive_all(DEAD_LETTERS, force)) return true;
     if (redrive_all("q", force) || (enabled[SECOND_QUEUE] && redrive_all("r", force))) return true;
-    return known.claims || (forced && enabled[DEAD_LETTER] && work_on(DEAD_LETTERS));
+    return known.claims ||
+           (enabled[DEAD_LETTER] && (forced || any_depends_on_copy()) && work_on(DEAD_LETTERS));
 }
 
 static bool has_unfinished_task(void)

@@ -40,7 +40,7 @@ static void check_task(const struct known_task *task)
     PROMISE("own_backoff",
             task->state != TASK_SCHEDULED || task->claims || request->start_ms > machine_now_ms(),
             "task %llu waits beyond its start", ID(task));
-    PROMISE("not_after_its_deadline", !is_unfinished(task) || request->forced || !is_past_deadline(request),
+    PROMISE("not_after_its_deadline", !is_unfinished(task) || !is_past_deadline(request),
             "task %llu outlives its deadline", ID(task));
     for (struct known_task *other = task->next; other; other = other->next)
         PROMISE("key_is_unique",
@@ -65,7 +65,7 @@ static bool lacks_dependency(const struct known_request *request, bool is_held, 
         const struct known_task *parent = request->after[i];
         if (has_succeeded(parent)) continue;
         bool may_return = parent->state == TASK_DEAD && !parent->deleted;
-        if (is_unfinished(parent) ? parent->original || lacks_dependency(parent->request, true, depth + 1)
+        if (is_unfinished(parent) ? lacks_dependency(parent->request, true, depth + 1)
                                   : request->options.on_dep_fail != DEP_FAIL_RUN && (may_return || !is_held))
             return true;
     }
