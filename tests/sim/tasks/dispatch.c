@@ -83,6 +83,7 @@ static void check_group_order(const struct known_task *task, const struct known_
     bool blocks = queue->config.group_on_fail == GROUP_BLOCK;
     if (queue->config.group_concurrency != 1 || may_be_overdue(older)) return;
     if (task->claims && (blocks || task->retry_index < queue->set_index)) return;
+    if (older->original && has_former_worker()) return; /* A copy waits for its original's worker to stop. */
     bool keeps_slot = blocks && awaits_retry(older) && older->retry_index > queue->set_index;
     bool is_next = older->state == TASK_READY && !older->claims;
     PROMISE("group_order", !is_next && !keeps_slot, "task %llu passes task %llu", ID(task), ID(older));
@@ -215,10 +216,7 @@ static bool has_reason_to_wait(const struct known_task *task)
 
 void dispatch_check_idle(const struct known_queue *queue)
 {
-    if (queue->paused) return;
-    for (struct known_claim *claim = known.claims; claim;
-         claim = claim->next) /* Other tasks may wait for a former worker to stop. */
-        if (claim->task->state != TASK_CLAIMED || claim->task->token != claim->token) return;
+    if (queue->paused || has_former_worker()) return;
     for (struct known_task *task = known.tasks; task; task = task->next)
         PROMISE("no_idle_worker",
                 task->queue != queue || task->state != TASK_READY || has_reason_to_wait(task),

@@ -466,8 +466,9 @@ static bool work_and_redrive(bool forced)
     if (work_on("q") || (enabled[SECOND_QUEUE] && work_on("r")) || had_claims) return true;
     if (enabled[DEAD_LETTER] && redrive_all(DEAD_LETTERS, force)) return true;
     if (redrive_all("q", force) || (enabled[SECOND_QUEUE] && redrive_all("r", force))) return true;
-    return known.claims ||
-           (enabled[DEAD_LETTER] && (forced || any_depends_on_copy()) && work_on(DEAD_LETTERS));
+    if (known.claims) return true;
+    if (any_depends_on_copy()) return redrive_all(DEAD_LETTERS, " state=dead") || work_on(DEAD_LETTERS);
+    return forced && enabled[DEAD_LETTER] && work_on(DEAD_LETTERS);
 }
 
 static bool has_unfinished_task(void)

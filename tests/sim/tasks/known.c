@@ -80,6 +80,13 @@ bool has_succeeded(const struct known_task *task)
     return task->state == TASK_DONE || (!task->original && task->request->completed);
 }
 
+bool has_former_worker(void)
+{
+    for (const struct known_claim *claim = known.claims; claim; claim = claim->next)
+        if (claim->task->state != TASK_CLAIMED || claim->task->token != claim->token) return true;
+    return false;
+}
+
 bool is_same_work(const struct known_request *one, const struct known_request *other)
 {
     return one->queue == other->queue && one->options.dedup != DEDUP_OFF &&

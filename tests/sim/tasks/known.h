@@ -90,6 +90,8 @@ bool is_past_deadline(const struct known_request *request);
 bool may_be_overdue(const struct known_task *task);
 /* Whether a worker has completed the task or its dead-letter copy. */
 bool has_succeeded(const struct known_task *task);
+/* Whether a worker may still run a task that was taken away from it. */
+bool has_former_worker(void);
 /* Whether both requests are versions of the same work. */
 bool is_same_work(const struct known_request *one, const struct known_request *other);
 bool is_superseded(const struct known_request *request);
