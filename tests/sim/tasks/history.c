@@ -252,14 +252,11 @@ static void finish(void)
 {
     if (!known.claims) claim();
     if (!known.claims) return;
+    if (sometimes(CHECKPOINTS, 70))
+        machine_ask("queue.progress", "%s progress=%u", name_claim(*some_claim()).text, ++last_payload);
+    if (!known.claims) return;
     struct known_claim **place = some_claim();
     finish_claim(place, draw(3) == 0);
-}
-
-static void store_checkpoint(void)
-{
-    if (known.claims)
-        machine_ask("queue.progress", "%s progress=%u", name_claim(*some_claim()).text, ++last_payload);
 }
 
 static void stop_worker(void)
@@ -358,7 +355,9 @@ static void purge(void)
 static void pause_or_resume(void)
 {
     const char *queue = source_queue();
-    machine_ask(ONE_OF("queue.pause", "queue.drain", "queue.resume", "queue.resume"), "queue=%s", queue);
+    machine_ask(
+        ONE_OF("queue.pause", "queue.drain", "queue.drain", "queue.resume", "queue.resume", "queue.resume"),
+        "queue=%s", queue);
 }
 
 static void operate_schedule(void)
@@ -372,12 +371,16 @@ static void operate_schedule(void)
         return;
     }
     add(&line, "schedule=s every=10s payload=%u queue=%s", ++last_payload, source_queue());
-    add(&line, " overlap=%s", ONE_OF("skip", "skip", "allow", "queue_one", "cancel_running"));
+    add(&line, " overlap=%s",
+        ONE_OF("skip", "skip", "allow", "queue_one", "cancel_running", "cancel_running"));
     if (sometimes(KEYS, 30) || sometimes(REPLACEMENTS, 40)) add(&line, " key=k");
     if (sometimes(GROUPS, 40)) add(&line, " group=g");
     if (sometimes(TIMEOUTS, 40)) add(&line, " timeout=6s");
     if (sometimes(BUDGETS, 40)) add(&line, " max_attempts=1");
     machine_ask("schedule.put", "%s", line.text);
+    if (draw(2)) return;
+    machine_advance(11000);
+    claim();
 }
 
 static void pass_time(void)
@@ -401,7 +404,7 @@ static const struct step {
              {transact, TRANSACTIONS, 20},
              {claim, ALWAYS, 50},
              {finish, ALWAYS, 80},
-             {store_checkpoint, CHECKPOINTS, 25},
+
              {stop_worker, CRASHES, 10},
              {cancel, CANCELLATIONS, 20},
              {redrive, REDRIVES, 35},
