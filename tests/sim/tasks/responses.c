@@ -100,7 +100,7 @@ static void follow_queue(const char *verb, const struct record *shape, const voi
 {
     struct known_queue *queue = known_queue(view_text(shape, args, "queue"));
     if (strcmp(verb, "enqueue") == 0) {
-        follow_enqueue(queue, &((const struct enqueue_args *)args)->options, result->data, NULL);
+        follow_enqueue(queue, &((const struct enqueue_args *)args)->options, result->data, result->data);
     } else if (strcmp(verb, "enqueue_many") == 0) {
         follow_batch(args, result->data);
     } else if (strcmp(verb, "put") == 0) {
