@@ -185,7 +185,7 @@ static const char *const parsed_only = "group.pick group.owners group.report gro
 /* Zero is the same as an omission here, and both mean none. Fields whose description explains 0 need no entry. */
 static const char *const zero_means_none =
     "wait delay cooldown jitter older_than not_before start end since priority load inflight ok failed slow "
-    "queue.fail:retry_after queue.next:retry_after breaker.report:token "
+    "breaker.report:token "
     "group.leader_ack:token "
     "znode.import_begin:bytes permissions czxid mzxid pzxid ctime_ms mtime_ms version aversion sequence "
     "offset zxid";
