@@ -21,6 +21,7 @@ extern const struct record group_state_event_record;
 struct group_shard_event {
     struct slice group, owner, next;
     uint64_t number, token;
+    struct slice owner_before, next_before; /* Not stored. They wake the long polls of those members. */
 };
 
 struct group_broadcast_event {

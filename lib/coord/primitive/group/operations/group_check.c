@@ -13,7 +13,7 @@
 enum { KIND_AND_NUMBER = 9 /* of the key of a timer or an attachment: then whose it is */ };
 
 struct group_totals { /* The numbers of rows in all groups. */
-    uint64_t members, leases, formers, timers, shards, owned, broadcasts, acks;
+    uint64_t members, leases, formers, timers, shards, shard_marks, broadcasts, acks;
     struct group_sums sums;
 };
 
@@ -43,7 +43,7 @@ static void group_shards_check(struct group *group, struct group_totals *totals)
     CHECK(free == group->row.shards_free && moving == group->row.shards_moving);
     CHECK(moving <= group->row.shards && group->row.shards == group->config.shards);
     totals->shards += group->row.shards;
-    totals->owned += group->row.shards - free;
+    totals->shard_marks += group->row.shards - free + shards_check_heirs(group);
 }
 
 static void group_broadcasts_check(struct group *group, struct group_totals *totals)
@@ -214,7 +214,7 @@ static void check_totals(struct apply *apply, const struct group_totals *totals)
     CHECK(rows_count(apply->rows, key_of(KEY_MEMBER_STATE)) == totals->members);
     CHECK(rows_count(apply->rows, key_of(KEY_MEMBER_PAST)) == totals->members);
     CHECK(rows_count(apply->rows, key_of(KEY_SHARD)) == totals->shards);
-    CHECK(rows_count(apply->rows, key_of(KEY_SHARD_OF)) == totals->owned);
+    CHECK(rows_count(apply->rows, key_of(KEY_SHARD_OF)) == totals->shard_marks);
     CHECK(rows_count(apply->rows, key_of(KEY_BROADCAST)) == totals->broadcasts);
     CHECK(rows_count(apply->rows, key_of(KEY_BROADCAST_ACK)) == totals->acks);
     CHECK(count_ours(apply, KEY_TIMER) == totals->timers);

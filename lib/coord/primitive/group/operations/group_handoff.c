@@ -14,6 +14,8 @@
 #include "coord/primitive/group/transitions/group_leader.h"
 #include "coord/primitive/group/transitions/group_shard.h"
 
+#include <stdlib.h>
+
 /* Handles the acknowledgment of a process whose membership was taken away. */
 static void note_former_stop(struct group *group, struct former_object object, uint64_t token)
 {
@@ -57,12 +59,35 @@ static struct group_shard_view view_of(const struct group *group, const struct s
         .former_wait = shard->state == SHARD_FREE ? shard_former_wait(group, shard->number) : 0};
 }
 
-static bool is_wanted(const struct group *group, const struct group_shards_args *args,
-                      const struct shard *shard)
+static int compare_numbers(const void *a, const void *b)
 {
-    bool its = slice_equal(shard->owner, args->member) || slice_equal(shard->next, args->member);
-    if (args->member.size && !its) return false;
-    return !args->key.size || group_draw(args->key, slice_of(NULL, 0)) % group->row.shards == shard->number;
+    uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
+    return (first > second) - (first < second);
+}
+
+/* Returns the numbers of the shards that can match the request, in increasing order. */
+static struct list candidates(struct group *group, const struct group_shards_args *args)
+{
+    struct arena *arena = group->apply->arena;
+    if (!group->row.shards) return (struct list){0};
+    if (args->key.size) {
+        uint64_t *number = arena_alloc(arena, sizeof *number);
+        *number = group_draw(args->key, slice_of(NULL, 0)) % group->row.shards;
+        return (struct list){number, 1};
+    }
+    if (!args->member.size) {
+        uint64_t *all = arena_alloc(arena, group->row.shards * sizeof *all);
+        for (uint64_t number = 0; number < group->row.shards; number++) all[number] = number;
+        return (struct list){all, group->row.shards};
+    }
+    struct list owned = shards_owned_by(group, args->member), meant = {0};
+    if (group->row.shards_moving) meant = shards_meant_for(group, args->member);
+    if (!meant.count) return owned;
+    uint64_t *both = arena_alloc(arena, (owned.count + meant.count) * sizeof *both);
+    if (owned.count) memcpy(both, owned.items, owned.count * sizeof *both);
+    memcpy(both + owned.count, meant.items, meant.count * sizeof *both);
+    qsort(both, owned.count + meant.count, sizeof *both, compare_numbers);
+    return (struct list){both, owned.count + meant.count};
 }
 
 void group_shards(struct apply *apply, const void *arguments)
@@ -71,17 +96,20 @@ void group_shards(struct apply *apply, const void *arguments)
     struct group group;
     struct shard shard;
     if (!group_require(&group, apply, args->group)) return;
+    struct list numbers = candidates(&group, args);
     struct group_shards *result = arena_alloc(apply->arena, sizeof *result);
-    struct group_shard_view *views = arena_alloc(apply->arena, group.row.shards * sizeof *views);
+    struct group_shard_view *views = arena_alloc(apply->arena, numbers.count * sizeof *views);
     *result = (struct group_shards){.group = args->group,
                                     .shards = {views, 0},
                                     .free = group.row.shards_free,
                                     .moving = group.row.shards_moving,
                                     .version = group.row.version,
                                     .revision = apply->index};
-    for (uint64_t number = 0; number < group.row.shards; number++) {
-        CHECK(shard_get(&group, number, &shard));
-        if (is_wanted(&group, args, &shard)) views[result->shards.count++] = view_of(&group, &shard);
+    for (size_t i = 0; i < numbers.count; i++) {
+        CHECK(shard_get(&group, ((const uint64_t *)numbers.items)[i], &shard));
+        if (!args->member.size || slice_equal(shard.owner, args->member) ||
+            slice_equal(shard.next, args->member))
+            views[result->shards.count++] = view_of(&group, &shard);
     }
     apply_answer(apply, OUTCOME_OK, &group_shards_record, result);
 }

@@ -1,5 +1,13 @@
-/* The rows of shards, and their index by owner. The functions that write also update the counts of the
+/* The rows of shards, and their indexes by owner and by heir. The functions that write also update the counts of the
  * loaded group, which the caller saves.
+ *
+ * The heir of a revoking shard is its next owner, and that of a free shard is its preferred owner. Their index uses the
+ * KEY_SHARD_OF rows of the empty member ID:
+ *
+ *     group 0 0                 -> empty; the group has this index
+ *     group 0 0 heir 0 number   -> empty
+ *
+ * Shards from before RULE_SHARDS_INDEXED get it at their next rebalance, and are scanned until then.
  *
  * Invariants:
  *
@@ -21,7 +29,15 @@ struct shard {
 struct key shard_owner_key(struct slice group, struct slice owner);
 /* Returns false if the group has no such shard. */
 bool shard_get(struct group *group, uint64_t number, struct shard *shard);
-/* Writes a shard that was `before`, and updates the index. */
+/* Returns the numbers (uint64_t) of the shards that this member owns, in increasing order. */
+struct list shards_owned_by(struct group *group, struct slice id);
+/* The same for the shards whose heir it is. */
+struct list shards_meant_for(struct group *group, struct slice id);
+/* Builds the index by heir if the group lacks it. */
+void shards_index_heirs(struct group *group);
+/* Aborts if that index is wrong, and returns the number of its rows. */
+uint64_t shards_check_heirs(struct group *group);
+/* Writes a shard that was `before`, and updates the indexes. */
 void shard_put(struct group *group, struct shard *shard, const struct shard *before);
 /* Creates the configured number of shards, all free. */
 void shards_create(struct group *group);

@@ -1,6 +1,7 @@
 #include "coord/primitive/group/transitions/group_rebalance.h"
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/group/rows/group_formers.h"
@@ -13,7 +14,8 @@
 
 enum {
     SCANNED_MAX = 10000, /* members among whom those that have shares are looked for */
-    NEXT_ENTRY_MS = 1,   /* a timer of the entry's own time would come in the same entry */
+    SLOTS = 2 * GROUP_SHARD_MEMBERS_MAX,
+    NEXT_ENTRY_MS = 1, /* a timer of the entry's own time would come in the same entry */
 };
 
 struct share {
@@ -32,7 +34,8 @@ struct piece {
 
 struct sharing {
     struct share shares[GROUP_SHARD_MEMBERS_MAX];
-    size_t count, hint; /* hint: nobody before it has room */
+    struct share *slots[SLOTS]; /* a hash table by ID, with linear probing */
+    size_t count, hint;         /* hint: nobody before it has room */
     uint64_t weight, changes;
     struct piece *pieces;
     bool makeshift; /* nobody is eligible: the shares are of those that are alive */
@@ -45,6 +48,13 @@ struct sharing {
 };
 
 /* --- quotas --- */
+
+static struct share **slot_of(struct sharing *sharing, struct slice id)
+{
+    size_t at = hash_bytes(HASH_BEGIN, id) % SLOTS;
+    while (sharing->slots[at] && !slice_equal(sharing->slots[at]->id, id)) at = (at + 1) % SLOTS;
+    return &sharing->slots[at];
+}
 
 /* May it have shards at all? */
 static bool is_able(const struct member *member)
@@ -67,6 +77,7 @@ static void gather_members(struct group *group, struct sharing *sharing, enum st
             sharing->denied = true;
             continue;
         }
+        *slot_of(sharing, member.id) = &sharing->shares[sharing->count];
         sharing->shares[sharing->count++] = (struct share){.id = member.id, .weight = member.weight};
         sharing->weight += member.weight;
         mark = *arena;
@@ -85,9 +96,7 @@ static void gather(struct group *group, struct sharing *sharing)
 
 static struct share *share_of(struct sharing *sharing, struct slice id)
 {
-    for (size_t i = 0; id.size && i < sharing->count; i++)
-        if (slice_equal(sharing->shares[i].id, id)) return &sharing->shares[i];
-    return NULL;
+    return *slot_of(sharing, id);
 }
 
 /* Who has it, or gets it as soon as it is let go of. */
@@ -278,6 +287,7 @@ void group_shards_timer(struct apply *apply, struct slice name)
     group_load(&group, apply, name);
     group.row.shards_timer_ms = 0;
     group.changed = true;
+    shards_index_heirs(&group);
     gather(&group, sharing);
     load(&group, sharing);
     set_quotas(&group, sharing);

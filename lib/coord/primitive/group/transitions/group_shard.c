@@ -28,14 +28,15 @@ uint64_t shard_waits_until_ms(struct group *group, const struct shard *shard)
     return last.state == MEMBER_FAILED && !keeps_failing ? until_ms : 0;
 }
 
-static void emit(struct group *group, const struct shard *shard)
+static void emit(struct group *group, const struct shard *shard, const struct shard *before)
 {
     static const enum group_event events[] = {[SHARD_FREE] = GROUP_SHARD_FREE,
                                               [SHARD_OWNED] = GROUP_SHARD_OWNED,
                                               [SHARD_REVOKING] = GROUP_SHARD_REVOKING};
     struct apply *apply = group->apply;
     struct group_shard_event *told = arena_alloc(apply->arena, sizeof *told);
-    *told = (struct group_shard_event){group->name, shard->owner, shard->next, shard->number, shard->token};
+    *told = (struct group_shard_event){group->name,  shard->owner,  shard->next, shard->number,
+                                       shard->token, before->owner, before->next};
     event_add(apply, primitive_by_code(GROUP_CODE), (uint8_t)events[shard->state],
               arena_printf(apply->arena, "/groups/%.*s/shards/%llu", SLICE_ARGS(group->name),
                            (unsigned long long)shard->number),
@@ -45,7 +46,7 @@ static void emit(struct group *group, const struct shard *shard)
 static void change(struct group *group, struct shard *shard, const struct shard *before)
 {
     shard_put(group, shard, before);
-    emit(group, shard);
+    emit(group, shard, before);
 }
 
 /* `last` is the preferred next owner. */
@@ -153,10 +154,11 @@ void group_shards_return(struct group *group, const struct member *member)
 {
     struct shard shard;
     if (!group->row.shards_free || !member_may_resume(group, member)) return;
-    for (uint64_t number = 0; number < group->row.shards; number++) {
-        CHECK(shard_get(group, number, &shard));
-        bool its = shard.state == SHARD_FREE && slice_equal(shard.last, member->id);
-        if (its && shard.token != group->apply->index && !shard_former_wait(group, number))
+    struct list meant = shards_meant_for(group, member->id);
+    for (size_t i = 0; i < meant.count; i++) {
+        CHECK(shard_get(group, ((const uint64_t *)meant.items)[i], &shard));
+        if (shard.state == SHARD_FREE && shard.token != group->apply->index &&
+            !shard_former_wait(group, shard.number))
             shard_give(group, &shard, member->id);
     }
 }
