@@ -246,7 +246,7 @@ static size_t choose(struct field_of *among, const struct group_pick_args *args,
     case POLICY_RANDOM:
         return (size_t)(roll(among) % among->count);
     case POLICY_WEIGHTED:
-        return weighted(among);
+        return among->weight_most ? draw_by_weight(among) : weighted(among);
     case POLICY_LEAST_LOADED:
         return least_loaded(among);
     case POLICY_HASH:

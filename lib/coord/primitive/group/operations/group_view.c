@@ -6,6 +6,7 @@
 #include "coord/primitive/group/contract/group_arguments.h"
 #include "coord/primitive/group/contract/group_views.h"
 #include "coord/primitive/group/operations/group_response.h"
+#include "coord/primitive/group/operations/member_search.h"
 #include "coord/primitive/group/rows/group_formers.h"
 #include "coord/primitive/group/rows/group_row.h"
 #include "coord/primitive/group/rows/heartbeats_members.h"
@@ -181,7 +182,8 @@ void group_members(struct apply *apply, const void *arguments)
         .version = group.row.version};
     struct page *page = &members->page;
     struct member_view *views = page->items.items;
-    for (size_t bytes = 0; page_next(page, &id);) {
+    struct member_search search = member_search_begin(&group, args, page);
+    for (size_t bytes = 0; member_search_next(&search, &id);) {
         if (args->serving && !has_standing(&group, id, serving)) continue;
         if (!member_find(&group, id, &member) || !is_wanted(&group, args, &member)) continue;
         views[page->items.count] = view_member(&group, &member);

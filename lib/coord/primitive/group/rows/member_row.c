@@ -131,12 +131,19 @@ struct key member_first(struct slice group, uint64_t state, struct slice cursor)
 
 enum { ORDER_SIZE = 8 };
 
-bool member_next(struct group *group, uint64_t state, struct key *from, struct member *member)
+bool member_next_id(struct group *group, uint64_t state, struct key *from, struct slice *id)
 {
     const size_t head = member_first(group->name, state, slice_of(NULL, 0)).size;
     struct slice key, value;
     if (!rows_next(group->apply->rows, from, head, &key, &value)) return false;
-    struct slice id = slice_skip(key, head + (state ? ORDER_SIZE : 0));
+    *id = slice_skip(key, head + (state ? ORDER_SIZE : 0));
+    return true;
+}
+
+bool member_next(struct group *group, uint64_t state, struct key *from, struct member *member)
+{
+    struct slice id;
+    if (!member_next_id(group, state, from, &id)) return false;
     CHECK(member_get(group, arena_copy(group->apply->arena, id), member));
     budget_move(group->apply, MOVED_INSPECTED);
     return true;

@@ -35,6 +35,8 @@ void member_delete(struct group *group, struct member *member);
  * they return all members by ID. Otherwise they return those in that state, by when they entered it. */
 struct key member_first(struct slice group, uint64_t state, struct slice cursor);
 bool member_next(struct group *group, uint64_t state, struct key *from, struct member *member);
+/* Like member_next, but does not read the member. The ID is valid until the rows change. */
+bool member_next_id(struct group *group, uint64_t state, struct key *from, struct slice *id);
 /* Iterates over the members of all groups, by group and ID. `from` starts as key_of(KEY_MEMBER). */
 bool member_next_of_all(struct apply *apply, struct key *from, struct slice *group, struct member *member);
 /* Returns a path such as "/groups/web/members/n1". */
