@@ -7,6 +7,7 @@
 #include "coord/primitive/kv/kv_last_change.h"
 #include "coord/primitive/kv/kv_revision.h"
 #include "coordd/watch/discovery.h"
+#include "coordd/watch/poll_filter.h"
 
 #include <stdio.h>
 
@@ -386,7 +387,9 @@ void watches_applied(struct watches *watches, struct arena *arena, uint64_t inde
     watches->view.applied = index;
     discovery_applied(watches->discovery, index, events);
     if (events && watches->topics.count) revision_send_live(watches, arena, events);
-    if (watches->waiters.count) polls_leases_ended(watches, arena, leases);
+    if (!watches->waiters.count) return;
+    polls_leases_ended(watches, arena, leases);
+    polls_shards_changed(watches, arena, events);
 }
 
 void watches_switched(struct watches *watches)

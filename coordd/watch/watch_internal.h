@@ -201,7 +201,9 @@ struct waiter {
     struct call *call; /* The waiter is stored in this call's arena. */
     CHAIN_LINK(waiter) of_woken;
     bool woken;
-    bool searching; /* It is not known yet whether the history has a change of its object. */
+    bool searching;  /* It is not known yet whether the history has a change of its object. */
+    bool narrowed;   /* Some events of its object do not wake it (poll_filter.h). */
+    uint64_t digest; /* of the filtered list that its client has seen, or 0 */
     struct timer deadline, revision;
     size_t interest_count;
     struct interest interests[];
@@ -375,6 +377,7 @@ bool initial_catch_up(struct watches *watches, struct watcher *watcher);
 
 /* watch_poll.c */
 void polls_wake(struct watches *watches, struct topic *topic);
+void polls_wake_path(struct watches *watches, struct arena *arena, struct slice path);
 void polls_wake_all(struct watches *watches);
 void polls_leases_ended(struct watches *watches, struct arena *arena, const struct lease_change *changes);
 /* Wakes the calls whose revision has now been applied. */

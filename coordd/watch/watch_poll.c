@@ -5,6 +5,7 @@
 #include "coord/access/access_later.h"
 #include "coord/activity.h"
 #include "coord/history/unconfirmed.h"
+#include "coordd/watch/poll_filter.h"
 #include "coordd/watch/poll_search.h"
 #include "coordd/watch/watch_internal.h"
 
@@ -161,16 +162,44 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     return true;
 }
 
-static struct waiter *park_query(struct watches *watches, struct call *call)
+static struct waiter *park_query(struct watches *watches, struct call *call, bool is_current)
 {
     struct watch_request request = {0};
     if (call->work.operation->watch && !call->work.since_given)
         call->work.operation->watch(&call->arena, call->work.args, &request);
     else
         watch_object(&request, &call->arena, call->work.operation, call->work.args);
+    bool narrowed = is_current && poll_member_scope(call, &request.scopes[0]);
     struct waiter *waiter = park(watches, call, &request);
+    waiter->narrowed = narrowed;
     heap_set(&watches->deadlines, &waiter->deadline, call_wait_end_ms(call));
     return waiter;
+}
+
+static void query_here(struct watches *watches, struct call *call, struct arena *arena, struct apply *apply)
+{
+    const struct watches_view *view = &watches->view;
+    apply_begin(apply, view->rows, arena, view->applied, view->term, view->time_ms + view->idle_ms);
+    apply->caller = call->work.caller;
+    activity_begin(&(struct activity){.kind = ACTIVITY_READ,
+                                      .apply = apply,
+                                      .operation = call->work.operation,
+                                      .args = call->work.args,
+                                      .address = call->request.address});
+    coord_query(apply, call->work.operation, call->work.args);
+    activity_end();
+}
+
+/* The leader's response has data from its memory, which later runs on this node lack. */
+static uint64_t digest_here(struct watches *watches, struct call *call, const struct answer *answer)
+{
+    if (!(call->work.operation->flags & OPERATION_AT_LEADER)) return poll_digest(call, answer);
+    struct arena arena = {0};
+    struct apply apply;
+    query_here(watches, call, &arena, &apply);
+    uint64_t digest = poll_digest(call, apply.answers.first);
+    arena_free(&arena);
+    return digest;
 }
 
 bool watches_keep(struct watches *watches, struct call *call, struct apply *apply, struct answer *answer)
@@ -184,7 +213,11 @@ bool watches_keep(struct watches *watches, struct call *call, struct apply *appl
     answer->outcome = OUTCOME_UNCHANGED;
     if (is_over(watches, call)) return false;
     struct waiter *waiter = map_get(&watches->waiters, call->number);
-    if (!waiter) waiter = park_query(watches, call);
+    /* Whether the client has seen what this node's rows show now. */
+    bool is_current = !searching && call->work.since <= watches->view.applied;
+    if (!waiter) waiter = park_query(watches, call, is_current);
+    if (is_current && !waiter->digest && poll_is_filtered(call))
+        waiter->digest = digest_here(watches, call, apply->answers.first);
     waiter->searching = searching;
     if (searching) run_soon(watches, waiter);
     return true;
@@ -199,12 +232,18 @@ void polls_ahead(struct watches *watches, struct call *call)
 
 /* --- waking --- */
 
-/* No entry before the current one has woken it, so no search needs to read those. */
-static void wake(struct watches *watches, struct waiter *waiter)
+/* No entry up to `revision` has woken it, so no search needs to read those. Other polls of the object share
+ * `unchanged_through`, which must therefore pass none of its events. */
+static void slept_through(struct waiter *waiter, uint64_t revision)
 {
     struct call_work *work = &waiter->call->work;
-    if (!waiter->woken && work->unchanged_through < watches->view.applied)
-        work->unchanged_through = watches->view.applied - 1;
+    uint64_t *through = waiter->narrowed ? &work->since : &work->unchanged_through;
+    if (*through < revision) *through = revision;
+}
+
+static void wake(struct watches *watches, struct waiter *waiter)
+{
+    if (!waiter->woken && watches->view.applied) slept_through(waiter, watches->view.applied - 1);
     run_soon(watches, waiter);
 }
 
@@ -225,16 +264,20 @@ void polls_wake(struct watches *watches, struct topic *topic)
     }
 }
 
+void polls_wake_path(struct watches *watches, struct arena *arena, struct slice path)
+{
+    size_t count;
+    struct topic **topics = topics_of(&watches->topics, path, arena, &count);
+    for (size_t i = 0; i < count; i++)
+        if (!topics[i]->prefix) polls_wake(watches, topics[i]);
+}
+
 void polls_leases_ended(struct watches *watches, struct arena *arena, const struct lease_change *changes)
 {
-    for (; changes; changes = changes->link.next) {
-        size_t count;
-        if (changes->ttl_ms) continue;
-        struct slice path = arena_printf(arena, "/leases/L%llx", (unsigned long long)changes->lease);
-        struct topic **topics = topics_of(&watches->topics, path, arena, &count);
-        for (size_t i = 0; i < count; i++)
-            if (!topics[i]->prefix) polls_wake(watches, topics[i]);
-    }
+    for (; changes; changes = changes->link.next)
+        if (!changes->ttl_ms)
+            polls_wake_path(watches, arena,
+                            arena_printf(arena, "/leases/L%llx", (unsigned long long)changes->lease));
 }
 
 void polls_reached(struct watches *watches)
@@ -258,7 +301,6 @@ static void reply(struct watches *watches, struct call *call, const struct answe
 static void run(struct watches *watches, struct waiter *waiter)
 {
     struct call *call = waiter->call;
-    const struct watches_view *view = &watches->view;
     CHAIN_REMOVE(&watches->woken, waiter, of_woken);
     waiter->woken = false;
     if (call->work.operation->kind == OPERATION_QUERY && watches_suspend(watches, call->work.operation)) {
@@ -278,16 +320,9 @@ static void run(struct watches *watches, struct waiter *waiter)
     }
     struct apply apply;
     struct answer answer;
-    apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term,
-                view->time_ms + view->idle_ms);
-    apply.caller = call->work.caller;
-    activity_begin(&(struct activity){.kind = ACTIVITY_READ,
-                                      .apply = &apply,
-                                      .operation = call->work.operation,
-                                      .args = call->work.args,
-                                      .address = call->request.address});
-    coord_query(&apply, call->work.operation, call->work.args);
-    activity_end();
+    query_here(watches, call, &watches->arena, &apply);
+    if (waiter->digest && waiter->digest == poll_digest(call, apply.answers.first))
+        call->work.since = watches->view.applied; /* The client has seen this list. */
     if (!watches_keep(watches, call, &apply, &answer)) {
         let_go(watches, waiter);
         if ((call->work.operation->flags & OPERATION_AT_LEADER) && !call->request.stale)
@@ -314,7 +349,7 @@ static void end_wait(struct watches *watches, struct waiter *waiter)
         pending_reply(watches->pending, call, &ahead, watches->view.applied);
         return;
     }
-    if (!woken) call->work.unchanged_through = watches->view.applied;
+    if (!woken) slept_through(waiter, watches->view.applied);
     call->work.wait_expired = true;
     again(watches, call);
 }

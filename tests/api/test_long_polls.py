@@ -327,3 +327,63 @@ def test_a_condition_with_a_comma_goes_into_the_body(client, base):
     put(client, base, "a,b")
     status, _, answer = client.request("GET", "/v1/wait", {"until": [f"key:{base}:=a,b"]})
     assert status == 200, answer
+
+
+def filtered_poll(node, client, path):
+    """Returns a long poll that waits for a change of what `path` shows now."""
+    until(lambda: not waiting(client, 1), "the earlier polls have ended")
+    revision = client.request("GET", path)[1]["Coord-Revision"]
+    polling = poll(node, f"{path}&since={revision}&wait=5m")
+    until(lambda: waiting(client, 1), "the poll waits")
+    client.request("GET", path)  # The node has parked the poll before it serves this read.
+    return polling, revision
+
+
+def test_a_filtered_list_waits_until_it_differs(node, client, base):
+    members = f"/v1/groups/{base}/members"
+    client.request("PUT", f"/v1/groups/{base}?ttl=1h")
+    client.request("PUT", f"{members}/a?zone=east")
+    polling, revision = filtered_poll(node, client, f"{members}?zone=east")
+    with polling:
+        for name in "bcd":
+            client.request("PUT", f"{members}/{name}?zone=west")
+        # What that poll has ignored is still a change for other polls.
+        assert client.request("GET", f"{members}?since={revision}&wait=1ms")[0] == 200
+        client.request("PUT", f"{members}/e?zone=east")
+        assert [each["id"] for each in read_answer(polling.connection)[2]["members"]] == ["a", "e"]
+
+
+@pytest.mark.parametrize("query", ["keys_only=true&limit=1", "limit=1"])
+def test_a_first_page_returns_after_a_change_of_a_later_page(node, client, base, query):
+    put(client, f"{base}/a")
+    put(client, f"{base}/b")
+    with filtered_poll(node, client, f"/v1/kv?prefix={base}/&{query}")[0] as polling:
+        put(client, f"{base}/c")
+        assert read_answer(polling.connection)[0] == 200
+
+
+def test_a_member_is_woken_by_each_change_of_its_shards_and_by_no_other(node, client, base):
+    group = f"/v1/groups/{base}"
+
+    def shards(member):
+        return client.request("GET", f"{group}/shards?member={member}")[2]["shards"]
+
+    def woken(member, *requests):
+        polling, revision = filtered_poll(node, client, f"{group}/shards?member={member}")
+        with polling:
+            for method, path in requests:
+                assert client.request(method, group + path)[0] < 300
+            answer = read_answer(polling.connection)[2]
+        assert client.request("GET", f"{group}/shards?since={revision}&wait=1ms")[0] == 200
+        return [(each["state"], each["owner"]) for each in answer["shards"]]
+
+    def acknowledgment(member):
+        return "POST", "/shards/{number}/ack?token={token}".format(**shards(member)[0])
+
+    client.request("PUT", f"{group}?ttl=1h&shards=1&rebalance=0s")
+    assert woken("a", ("PUT", "/members/a")) == [("owned", "a")]
+    assert woken("b", ("PUT", "/members/b"), ("POST", "/members/a/drain")) == [("revoking", "a")]
+    assert woken("a", acknowledgment("a")) == []
+    assert woken("b", ("PUT", "/members/c"), ("POST", "/members/b/drain")) == [("revoking", "b")]
+    assert woken("d", acknowledgment("b"), ("PUT", "/members/d"), ("POST", "/members/c/drain")) == [("revoking", "c")]
+    assert woken("d", ("PUT", "/members/e"), ("POST", "/members/d/drain")) == []

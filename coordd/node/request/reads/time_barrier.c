@@ -1,6 +1,7 @@
 /* See time_barrier.h. */
 #include "coordd/node/request/reads/time_barrier.h"
 
+#include "base/min_max.h"
 #include "coord/coord.h"
 #include "coord/history/time_search.h"
 #include "coord/lease/lease.h"
@@ -48,9 +49,11 @@ bool time_barrier_holds(struct node *node, struct call *call)
     if (!time_ms) return false;
     uint64_t ahead_ms = wall_time_ahead_ms(node->rows), now_ms = node_read_time_ms(node) + ahead_ms;
     if (time_ms < (call->request.stale ? now_ms : state_mark(node->contents.state).time_ms + ahead_ms)) {
-        /* A time before the history becomes revision 0, which is treated like any other old revision. */
+        /* A time before the history becomes revision 0, which is treated like any other old revision. A long poll
+         * comes here again after its wait, during which `since` may have advanced. */
         if (call->request.since_time_ms)
-            call->work.since = history_revision_at(node->rows, call->request.since_time_ms);
+            call->work.since =
+                larger(call->work.since, history_revision_at(node->rows, call->request.since_time_ms));
         return false;
     }
     if (time_ms > now_ms + AHEAD_MAX_MS) {
