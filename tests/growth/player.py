@@ -4,7 +4,7 @@ import base64
 import json
 import re
 import subprocess
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from string import Template
 from typing import Any
@@ -13,8 +13,7 @@ from urllib.parse import quote, urlencode
 from tests.growth.metered_node import HEADERS, MeteredNode
 from tests.growth.round_trips import relay_to
 from tests.growth.scene import Step
-from tests.instructions.lockstep import thread_states
-from tests.support.node import Client, binary, until
+from tests.support.node import Client, binary
 
 BATCH = 250
 REMEMBERED = ("token", "id", "lease", "revision", "number")
@@ -123,24 +122,11 @@ class Player:
             environment = {"PATH": "/usr/bin:/bin"}
             if self.node.has_access_control:
                 environment["COORDD_TOKEN_FILE"] = str(self.node.token_file)
-            with subprocess.Popen([binary(), *words], env=environment, cwd=self.node.directory, stdin=subprocess.DEVNULL,
-                                  stdout=subprocess.PIPE, stderr=subprocess.PIPE) as command:
-                try:
-                    output, errors = until(lambda: self.output_of(command), "the command exits", limit_s=600)
-                finally:
-                    command.kill()
-        assert command.returncode == 0 or (words[0] == "doctor" and output), errors[-500:]
+            done = subprocess.run([binary(), *words], env=environment, cwd=self.node.directory, capture_output=True,
+                                  stdin=subprocess.DEVNULL, timeout=600, check=False)
+        assert done.returncode == 0 or (words[0] == "doctor" and done.stdout), done.stderr[-500:]
         files = [self.node.directory / word for word in words if word.startswith("file.")]
-        cost.answer, cost.trips = len(output) + sum(each.stat().st_size for each in files), sum(relay.counts)
-
-    def output_of(self, command: subprocess.Popen[bytes]) -> tuple[bytes, bytes] | None:
-        """Returns None while the command runs. The node paces some responses, so time passes while both sleep."""
-        with suppress(subprocess.TimeoutExpired):
-            return command.communicate(timeout=0.05)
-        self.node.settle()
-        if all(each[0] == "S" for each in thread_states(command.pid)):
-            self.node.pass_time(100)
-        return None
+        cost.answer, cost.trips = len(done.stdout) + sum(each.stat().st_size for each in files), sum(relay.counts)
 
     def prepare(self, verb: str, words: tuple[str, ...]) -> None:
         """Performs a step that is not measured."""

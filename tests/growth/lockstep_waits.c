@@ -1,10 +1,10 @@
-/* A node without peers sleeps in poll. This version waits in the epoll_wait of ../instructions/lockstep.c, so that its
- * timeout follows the test's clock. */
+/* Further ways in which a node waits. These versions follow the clock of ../instructions/lockstep.c. */
 #include <poll.h>
 #include <sys/epoll.h>
+#include <time.h>
 #include <unistd.h>
 
-// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): glibc uses reserved names
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name): glibc uses reserved names
 int poll(struct pollfd *all, nfds_t count, int timeout_ms)
 {
     int descriptor = epoll_create1(EPOLL_CLOEXEC);
@@ -15,3 +15,10 @@ int poll(struct pollfd *all, nfds_t count, int timeout_ms)
     close(descriptor);
     return ppoll(all, count, &(struct timespec){0}, NULL);
 }
+
+int nanosleep(const struct timespec *duration, struct timespec *left)
+{
+    (void)left;
+    return poll(NULL, 0, (int)(duration->tv_sec * 1000 + duration->tv_nsec / 1000000 + 1));
+}
+// NOLINTEND(readability-inconsistent-declaration-parameter-name)
