@@ -1,10 +1,12 @@
 """Reads the files in scenes/, whose format README.md describes."""
 
+import re
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
 
 SCENES = {path.stem: path for path in sorted((Path(__file__).parent / "scenes").glob("*.txt"))}
+EXCUSED: dict[str, tuple[str, ...]] = {"": (), "grows": ("rows", "instructions"), "loops": ("instructions",)}
 UNMEASURED = ("do", "fill", "park", "let", "file", "unpark")
 
 
@@ -14,7 +16,7 @@ class Step:
 
     text: str
     words: tuple[str, ...]
-    reason: str  # why its cost may outgrow its answer
+    excused: tuple[str, ...]  # the units of work that may outgrow its answer
 
     @property
     def is_measured(self) -> bool:
@@ -31,5 +33,5 @@ class Step:
 
 def steps_of(name: str) -> list[Step]:
     """Parses a scene."""
-    lines = (line.partition("# grows: ") for line in SCENES[name].read_text().splitlines())
-    return [Step(text.strip(), tuple(shlex.split(text)), reason) for text, _, reason in lines if text and text[0] != "#"]
+    lines = re.findall(r"(?m)^([^#\n]+)(?:# (\w+): .+|#.*)?$", SCENES[name].read_text())
+    return [Step(text.strip(), tuple(shlex.split(text)), EXCUSED[mark]) for text, mark in lines]

@@ -52,7 +52,7 @@ def check_scene(name: str, unit: str, size: int, operations: dict[str, Any], dir
                 f"{small.trips:>3} {large.trips:>4} trips: {step.text}")
         if step.is_measured:
             print("grows" if grows else "     ", line)
-        if grows and not step.reason:
+        if grows and unit not in step.excused:
             excessive.append(line)
     assert not excessive, "these costs outgrow their answers (tests/growth/README.md):\n" + "\n".join(excessive)
 
