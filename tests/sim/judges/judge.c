@@ -11,9 +11,11 @@
 #include "coord/lease/lease_dormant.h"
 #include "coord/event.h"
 #include "coord/issuer/issuer.h"
+#include "coord/primitive/group/contract/group_views.h"
 #include "coord/primitive/group/operations/heartbeats_check.h"
 #include "coord/watch/watch.h"
 #include "coord/txn/txn_read.h"
+#include "coordd/watch/poll_filter.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/ending_leases.h"
 #include "tests/sim/judges/judge_calls.h"
@@ -489,6 +491,24 @@ void judge_query(const struct call *call, uint64_t time_ms)
     arena_reset(&judge.arena);
 }
 
+/* A filtered list may be the same after an event. The judge has no earlier states to compare, but knows that every
+ * event changes a shard that has had an owner. */
+static bool must_end_poll(const struct call *call, const struct event *event)
+{
+    struct apply apply;
+    if (!poll_is_filtered(call)) return true;
+    if (call->request.operation->result != &group_shards_record) return false;
+    apply_begin(&apply, judge.rows, &judge.arena, judge.last, seen_at(judge.last)->term, event->time_ms);
+    coord_query(&apply, call->request.operation, call->request.args);
+    if (apply.answers.first->outcome != OUTCOME_OK) return false;
+    const struct list *shards = &((const struct group_shards *)apply.answers.first->data)->shards;
+    const struct group_shard_view *views = shards->items;
+    for (size_t i = 0; i < shards->count; i++)
+        if (views[i].token && views[i].number == record_number(event->shape, event->data, "number"))
+            return true;
+    return false;
+}
+
 void judge_unchanged(const struct call *call, uint64_t since)
 {
     struct watch_request request = {0};
@@ -503,7 +523,7 @@ void judge_unchanged(const struct call *call, uint64_t since)
     watch_object(&request, &judge.arena, call->request.operation, call->request.args);
     for (; (events = events_next(judge.rows, &judge.arena, since)); since = events->revision)
         for (const struct event *event = events; event; event = event->link.next)
-            if (watch_scope_holds(&request.scopes[0], event->path))
+            if (watch_scope_holds(&request.scopes[0], event->path) && must_end_poll(call, event))
                 sim_fail("request %llu (%s) was told that nothing has changed, but %.*s has at %llu",
                          (unsigned long long)call->number, call->request.operation->name,
                          SLICE_ARGS(event->path), (unsigned long long)event->revision);
