@@ -81,7 +81,8 @@ class Player:
         elif method not in ("GET", "DELETE"):
             body, arguments = json.dumps(arguments), {}
         query = urlencode({name: each if isinstance(each, str) else json.dumps(each) for name, each in arguments.items()})
-        client.send(method, path + "?" * bool(query) + query, body, HEADERS | {"Accept": "application/json, application/x-ndjson"})
+        headers = HEADERS | {"Accept": "application/json, application/x-ndjson"}
+        client.send(method, path + "?" * bool(query) + query, body, headers)
 
     def receive(self, client: Client, status: int = 0) -> int:
         """Returns the size of the response. That of a stream is what the node has sent when it is idle."""

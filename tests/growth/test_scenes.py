@@ -75,7 +75,8 @@ def test_everything_is_measured_or_has_a_reason(operations: dict[str, Any]) -> N
     for name, (method, _, description) in operations.items():
         for each in description.get("parameters", ()) if method == "GET" else ():
             if each.get("in") == "query" and each["name"] not in NOT_FILTERS:
-                wanted |= {f"{name} {each['name']}={value}" for value in each["schema"].get("enum", ())} or {f"{name} {each['name']}"}
+                form = f"{name} {each['name']}"
+                wanted |= {f"{form}={value}" for value in each["schema"].get("enum", ())} or {form}
     measured = {each for name in SCENES for step in steps_of(name) if step.is_measured for each in step.covers()}
     lines = (Path(__file__).parent / "unmeasured.txt").read_text().splitlines()
     excused = {name for line in lines for names, _, reason in [line.partition(": ")] if reason for name in names.split(", ")}
