@@ -28,7 +28,6 @@ __attribute__((constructor)) static void open_meter(void)
 
 COUNTED(rows_get, (rows, key, value), struct slice *value)
 COUNTED(rows_get_head, (rows, key, head), struct slice *head)
-COUNTED(rows_put, (rows, key, value), struct slice value)
 COUNTED(rows_seek, (rows, key, found, value), struct slice *found, struct slice *value)
 COUNTED(rows_seek_back, (rows, key, found, value), struct slice *found, struct slice *value)
 
@@ -36,4 +35,14 @@ FAKE(bool, rows_delete, struct rows *rows, struct slice key)
 {
     ++*accesses;
     return REAL(rows_delete)(rows, key);
+}
+
+/* The write buffer sorts new rows at the next seek. An uncounted seek charges that to the request that wrote them. */
+FAKE(bool, rows_put, struct rows *rows, struct slice key, struct slice value)
+{
+    const uint8_t last_of_kind[] = {key.data[0], UINT8_MAX, UINT8_MAX};
+    bool is_new = REAL(rows_put)(rows, key, value);
+    ++*accesses;
+    REAL(rows_seek)(rows, slice_of(last_of_kind, sizeof last_of_kind), &key, &value);
+    return is_new;
 }

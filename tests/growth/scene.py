@@ -1,4 +1,4 @@
-"""Reads the files in scenes/, whose format README.md describes."""
+"""Reads the files in scenes/, whose format scenes/README.md describes."""
 
 import re
 import shlex

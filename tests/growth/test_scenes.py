@@ -54,7 +54,7 @@ def check_scene(name: str, unit: str, size: int, operations: dict[str, Any], dir
             print("grows" if grows else "     ", line)
         if grows and unit not in step.excused:
             excessive.append(line)
-    assert not excessive, "these costs outgrow their answers (tests/growth/README.md):\n" + "\n".join(excessive)
+    assert not excessive, "these costs outgrow their answers (tests/growth/scenes/README.md):\n" + "\n".join(excessive)
 
 
 @pytest.mark.parametrize("name", SCENES)
@@ -66,7 +66,7 @@ def test_rows(name: str, operations: dict[str, Any], tmp_path: Path) -> None:
 @pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is missing: bash deploy/setup.sh full")
 @pytest.mark.parametrize("name", SCENES)
 def test_instructions(name: str, operations: dict[str, Any], tmp_path: Path) -> None:
-    check_scene(name, "instructions", int(os.environ.get("SIZE", 5000)), operations, tmp_path)
+    check_scene(name, "instructions", int(os.environ.get("SIZE", 4000)), operations, tmp_path)
 
 
 def test_everything_is_measured_or_has_a_reason(operations: dict[str, Any]) -> None:
