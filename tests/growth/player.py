@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 from tests.growth.metered_node import HEADERS, MeteredNode
 from tests.growth.round_trips import relay_to
 from tests.growth.scene import Step
-from tests.support.node import Client, binary
+from tests.support.node import Client, binary, preloading
 
 BATCH = 250
 REMEMBERED = ("token", "id", "lease", "revision", "number")
@@ -121,6 +121,8 @@ class Player:
         with relay_to(self.node.port) as relay:
             words.insert(1, f"--endpoints=http://127.0.0.1:{relay.server_address[1]}")
             environment = {"PATH": "/usr/bin:/bin"}
+            if "--" not in words:  # On the node's clock, a slow machine causes no timeout. A wrapper needs real time.
+                environment |= preloading(self.node.preload) | {"LOCKSTEP_CONTROL": str(self.node.control)}
             if self.node.has_access_control:
                 environment["COORDD_TOKEN_FILE"] = str(self.node.token_file)
             done = subprocess.run([binary(), *words], env=environment, cwd=self.node.directory, capture_output=True,
