@@ -206,7 +206,7 @@ static void grant(struct apply *apply, struct once *once, const struct begin_arg
 /* Cron fires exactly when a period starts, so a host whose clock is slightly fast means the next period. */
 static uint64_t arrival_ms(struct apply *apply, uint64_t period_ms)
 {
-    bool allows_skew = rule_holds(apply, RULE_RIGHTS_OUTLIVE_EXPIRY);
+    bool allows_skew = rule_holds(apply, RULE_EARLY_FOR_PERIOD);
     return wall_time_ms(apply) + (allows_skew ? lesser(ONCE_EARLY_MS, period_ms / 10) : 0);
 }
 
