@@ -197,7 +197,7 @@ static bool still_has_work(struct node *node)
     if (node->disk.saving.blocked) return true;
     uint64_t limit_ms = lesser(node_hold_ms(node) / 2, CALL_TIMEOUT_MS);
     if (node->now_ms >= node->stopping_ms + limit_ms && (others || !in_flight)) return false;
-    if (in_flight || raft_transferring(node->raft)) return true;
+    if (in_flight || raft_transferring(node->raft) || dormancy_delays_stop(node)) return true;
     if (!others || !node->leader.term || node->leader.succession.tried_at_shutdown)
         return watches_have_holders(node->watches);
     succession_at_shutdown(node);

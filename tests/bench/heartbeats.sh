@@ -27,7 +27,6 @@ failover() {
     wait "${three[$((leader - 1))]}" 2>/dev/null || true
     wait $gap || true
     tail -n 1 "$work/gap"
-    grep -h 'became leader' "$work"/c*.log | sort | tail -n 1 | sed 's/.*leases=/  leases that the new leader took over: /'
 }
 
 say_where

@@ -224,7 +224,9 @@ void run_report_loss(const struct run *run, const struct run_result *result, con
     } else if (result->orphaned) {
         cause = "the keeper process, which renews the lease, was killed or stopped responding";
     } else if (boot_ms() >= run_timeout_stop_ms(run)) {
-        cause = "the time limit of --max-hold was about to expire";
+        cause = run->is_deadline                 ? "the task's deadline was about to expire"
+                : run->pipe_use == PIPE_FOR_TASK ? "the task's timeout was about to expire"
+                                                 : "the time limit of --max-hold was about to expire";
     } else if (*result->failure) {
         cause = "the lease could not be renewed in time: ";
         detail = result->failure;

@@ -1,5 +1,6 @@
 #include "coordd/node/leader/contacts.h"
 
+#include "base/min_max.h"
 #include "coord/lease/lease_clock.h"
 #include "coordd/process/clock.h"
 #include "coordd/node/cluster/distance.h"
@@ -341,21 +342,19 @@ void contacts_rebuild(struct node *node)
 
 /* Clients could not renew while there was no leader, so that time does not count against their leases. A
  * new leader without a complete copy has not recorded the entries that it applied. It therefore does not
- * shorten a lease that was touched by an entry which no voter's copy covers. A voter that has not applied the entry
- * that woke a dormant lease has ignored its renewals, so every copy must cover a lease that may have been dormant. */
+ * shorten a lease that was touched by an entry which no voter's copy covers. */
 bool contacts_start_leading(struct node *node)
 {
     struct contacts *contacts = &node->leader.contacts;
     bool known = has_quorum(node);
     int64_t leaderless_ms = (int64_t)(node->now_ms - contacts->election.heard_ms);
     uint64_t covered = contacts->complete ? UINT64_MAX : contacts->election.applied;
-    for (size_t i = 0; known && i < contacts->times.capacity; i++) {
-        const struct map_slot *slot = &contacts->times.slots[i * 0x9e3779b1u % contacts->times.capacity];
-        uint64_t generation = slot->key ? lease_clock_generation(node->leases, slot->key) : 0;
-        if (!generation || generation > covered) continue;
-        if (generation <= contacts->election.least_applied || !lease_clock_is_long(node->leases, slot->key))
-            lease_clock_set_last_contact(node->leases, slot->key, time_of(slot) + leaderless_ms,
-                                         node->now_ms);
+    if (known) {
+        lease_clock_inherit(node->leases,
+                            (struct lease_witnesses){contacts->times, leaderless_ms - TIME_OFFSET_MS,
+                                                     lesser(covered, node->apply.index),
+                                                     contacts->election.least_applied});
+        contacts->times = (struct map){0};
     }
     contacts_discard(node);
     contacts->rebuilt = false;

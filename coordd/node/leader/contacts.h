@@ -66,8 +66,8 @@ void contacts_receive_copy(struct node *node, uint64_t from, const struct wire_c
 void contacts_apply(struct node *node, const struct lease_change *changes);
 /* Removes a lease that the entry at `index` has made dormant. */
 void contacts_forget(struct node *node, uint64_t lease, uint64_t index);
-/* On a new leader, shortens the leases in the lease clock if a quorum has supplied complete copies, and
- * then rebuilds the copy from the lease clock. Returns whether there was such a quorum. */
+/* On a new leader, passes the times to the lease clock if a quorum has supplied complete copies.
+ * Returns whether there was such a quorum. */
 bool contacts_start_leading(struct node *node);
 /* The leader calls this in each turn, to get a complete copy once all leases are loaded and fit into a frame. */
 void contacts_rebuild(struct node *node);

@@ -3,12 +3,13 @@
  * 1. A lease falls due.
  * 2. A barrier drains the calls that the API threads have already received, since one may be a renewal.
  * 3. A quorum confirms a read round that began after the barrier.
- * 4. Only then does the leader propose the expiry. */
+ * 4. Only then does the leader propose the expiry.
+ *
+ * A backlog is ended in the order of lease_rank.h, and is interrupted for new rounds that cover the higher ranks. */
 #ifndef COORDD_NODE_LEADER_EXPIRY_H
 #define COORDD_NODE_LEADER_EXPIRY_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "coord/store/key.h"
 
 struct node;
 
@@ -21,12 +22,15 @@ enum expiry_stage { EXPIRY_IDLE, EXPIRY_DRAINING, EXPIRY_CONFIRMING, EXPIRY_READ
 
 struct expiry {
     enum expiry_stage stage;
-    uint64_t by_ms;    /* The batch covers the leases that were due by this time. */
-    uint64_t number;   /* Identifies the barrier. */
-    size_t awaited;    /* The number of API threads that have not passed the barrier yet. */
-    uint64_t round;    /* The read round that must be confirmed. */
-    uint64_t index;    /* The newest proposed entry. The next one waits until this one is applied. */
-    uint64_t after_ms; /* The earliest time for the next entry. */
+    uint64_t by_ms;     /* The batch covers the leases that were due by this time. */
+    uint64_t number;    /* Identifies the barrier. */
+    size_t awaited;     /* The number of API threads that have not passed the barrier yet. */
+    uint64_t round;     /* The read round that must be confirmed. */
+    uint64_t index;     /* The newest proposed entry. The next one waits until this one is applied. */
+    uint64_t after_ms;  /* The earliest time for the next entry. */
+    size_t entries;     /* How many entries have followed the confirmed round. */
+    bool grants_remain; /* The newest entry has left grants that were due. */
+    struct key next_lock, next_election; /* Where awaited.c continues. */
 };
 
 void expiry_tick(struct node *node);

@@ -55,7 +55,6 @@ static void start_leading(struct node *node, uint64_t term)
     questions_restart(node);
     follower_streams_start_leading(node);
     LOG(INFO, "became leader", {"term", log_number(term)}, {"applied", log_number(node->apply.index)},
-        {"leases", log_number(lease_clock_total(node->leases))},
         {"last_renewals", known ? "known" : "unknown"});
     journal_election(node);
 }

@@ -187,6 +187,7 @@ void succession_check(struct node *node)
     succession->wants_echoes = due && best.motive == MOTIVE_DELAYED;
     if (!due || (succession->wants_echoes && !carries_the_load(node, best.id))) return;
     succession->retry_ms[best.motive] = node->now_ms + motives[best.motive].retry_ms;
+    dormancy_store_time(node);
     if (raft_transfer(node->raft, best.id) != RAFT_ACCEPTED) return;
     succession->reason = motives[best.motive].reason;
     if (best.motive == MOTIVE_UNFIT) {

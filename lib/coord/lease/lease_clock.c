@@ -1,7 +1,7 @@
-/* The leader's deadlines: a map from lease to its facts, a heap of deadlines, and one of the times at which
+/* The leader's deadlines: a map from lease to its facts, a heap of deadlines for each rank, and one of the times at which
  * to look whether a lease is silent.
  *
- * Invariants: 1. every lease in the map that is not expiring is in the heap of deadlines, no other is. 2.
+ * Invariants: 1. every lease in the map that is not expiring is in the heap of its rank, no other is. 2.
  * when it does not lead that map is empty. 3. a lease whose row says what it has left, or is about to, is
  * `noted`: until lease.heard is applied no renewal of it is answered. 4. A lease that is not in the map has ended, or
  * has the times that lease_loading.c derives from its row. */
@@ -15,8 +15,6 @@
 #include "base/min_max.h"
 #include "coord/lease/timed_lease.h"
 #include "coord/thresholds.h"
-
-enum { TAKEOVER_HEARTBEATS = 5 /* Followers need this long to resend their renewals to a new leader. */ };
 
 struct lease_clock *lease_clock_new(uint64_t heartbeat_ms)
 {
@@ -42,11 +40,12 @@ void lease_clock_stop_leading(struct lease_clock *clock)
         clock->forgotten = clock->leases;
     }
     lease_clock_free_forgotten(clock, SIZE_MAX);
-    heap_free(&clock->deadlines);
+    for (size_t rank = 0; rank < LEASE_RANKS; rank++) heap_free(&clock->deadlines[rank]);
     heap_free(&clock->looks);
     heap_free(&clock->candidates);
     buffer_free(&clock->heard);
     map_free(&clock->scan.per_second);
+    map_free(&clock->witnesses.times);
     *clock = (struct lease_clock){
         .heartbeat_ms = clock->heartbeat_ms, .confirmed_ms = clock->confirmed_ms, .forgotten = later};
 }
@@ -83,7 +82,7 @@ static bool catch_up(struct lease_clock *clock, struct timed_lease *timed)
     timed->pauses = clock->pauses;
     uint64_t deadline_ms = deadline_of(clock, timed) + clock->longest[i].ms;
     if (timed->expiring || deadline_ms <= timed->deadline.at_ms) return false;
-    heap_set(&clock->deadlines, &timed->deadline, deadline_ms);
+    set_deadline(clock, timed, deadline_ms);
     return true;
 }
 
@@ -94,7 +93,7 @@ static void contact(struct lease_clock *clock, struct timed_lease *timed, uint64
     if (at_ms + timed->ttl_ms > timed->over_ms) timed->over_ms = at_ms + timed->ttl_ms;
     uint64_t deadline_ms = deadline_of(clock, timed);
     if (!timed->deadline.place || deadline_ms > timed->deadline.at_ms)
-        heap_set(&clock->deadlines, &timed->deadline, deadline_ms);
+        set_deadline(clock, timed, deadline_ms);
 }
 
 static void record_pace(struct timed_lease *timed, uint64_t at_ms)
@@ -122,12 +121,12 @@ static void start(struct lease_clock *clock, uint64_t lease, uint64_t ttl_ms, ui
     timed->renewed = generation != lease >> LEASE_ENTRY_BITS;
     clock->dormant_loaded -= timed->dormant;
     timed->dormant = false;
+    timed_classify(clock, timed);
     contact(clock, timed, now_ms);
     record_pace(timed, now_ms);
     allow_promise(timed, clock->backlog_ms ? clock->backlog_ms : now_ms);
-    if (is_crowded_for(clock, timed))
-        nominate(clock, timed, now_ms + IDLE_HEARTBEATS * clock->heartbeat_ms);
-    else if (!timed->look.place)
+    if (!timed_consider(clock, timed, now_ms, now_ms + IDLE_HEARTBEATS * clock->heartbeat_ms) &&
+        !timed->look.place)
         look_later(clock, timed, now_ms);
 }
 
@@ -136,7 +135,7 @@ static void shorten(struct lease_clock *clock, struct timed_lease *timed, uint64
 {
     timed->over_ms = over_ms;
     timed->promised_ms = lesser(timed->promised_ms, over_ms);
-    heap_set(&clock->deadlines, &timed->deadline, deadline_of(clock, timed));
+    set_deadline(clock, timed, deadline_of(clock, timed));
 }
 
 void lease_clock_set_backlog(struct lease_clock *clock, uint64_t since_ms)
@@ -168,6 +167,7 @@ bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arriv
     CHECK(!timed->noted);
     timed->first = false;
     timed->renewed = true;
+    raise_rank(clock, timed, RANK_RENEWED);
     contact(clock, timed, arrived_ms);
     record_pace(timed, arrived_ms);
     allow_promise(timed, arrived_ms);
@@ -195,33 +195,62 @@ uint64_t lease_clock_remaining_unconfirmed(const struct lease_clock *clock, uint
     return lease_clock_remaining(clock, lease, now_ms + doubt_ms);
 }
 
+uint64_t lease_clock_next_of_rank_ms(const struct lease_clock *clock, enum lease_rank least)
+{
+    uint64_t next_ms = UINT64_MAX;
+    for (size_t rank = least; rank < LEASE_RANKS; rank++) {
+        const struct timer *first = heap_first(&clock->deadlines[rank]);
+        if (first) next_ms = lesser(next_ms, first->at_ms);
+    }
+    return next_ms;
+}
+
 uint64_t lease_clock_next_ms(const struct lease_clock *clock)
 {
-    const struct timer *first = heap_first(&clock->deadlines);
-    return first ? first->at_ms : UINT64_MAX;
+    return lease_clock_next_of_rank_ms(clock, RANK_PLAIN);
 }
 
 /* Applies the pauses to one slice of the earliest deadlines. Returns true if the earliest one is then final. */
-static bool settle_first(struct lease_clock *clock)
+static bool settle_first(struct lease_clock *clock, const struct heap *deadlines)
 {
     for (size_t i = 0; i < thresholds.loaded_leases; i++) {
-        struct timer *first = heap_first(&clock->deadlines);
+        struct timer *first = heap_first(deadlines);
         if (!first || !catch_up(clock, CONTAINER_OF(first, struct timed_lease, deadline))) return true;
     }
     return false;
 }
 
+static struct lease_expire_item mark_expiring(struct lease_clock *clock, struct timed_lease *timed)
+{
+    heap_remove(&clock->deadlines[timed->rank], &timed->deadline);
+    timed->expiring = true;
+    return (struct lease_expire_item){timed->lease, timed->generation};
+}
+
 size_t lease_clock_due(struct lease_clock *clock, uint64_t by_ms, struct lease_expire_item *items, size_t max)
 {
     size_t count = 0;
-    for (struct timer *first; count < max && settle_first(clock) && (first = heap_first(&clock->deadlines)) &&
-                              first->at_ms <= by_ms;) {
-        struct timed_lease *timed = CONTAINER_OF(first, struct timed_lease, deadline);
-        heap_remove(&clock->deadlines, first);
-        timed->expiring = true;
-        items[count++] = (struct lease_expire_item){timed->lease, timed->generation};
+    for (size_t rank = LEASE_RANKS; rank--;) {
+        const struct heap *deadlines = &clock->deadlines[rank];
+        for (struct timer *first; count < max && settle_first(clock, deadlines) &&
+                                  (first = heap_first(deadlines)) && first->at_ms <= by_ms;)
+            items[count++] = mark_expiring(clock, CONTAINER_OF(first, struct timed_lease, deadline));
     }
     return count;
+}
+
+bool lease_clock_take_due(struct lease_clock *clock, uint64_t lease, uint64_t by_ms,
+                          struct lease_expire_item *item)
+{
+    struct timed_lease spare;
+    const struct timed_lease *found = timed_find(clock, lease, &spare);
+    if (!found || found->expiring || found->deadline.at_ms > by_ms) return false;
+    struct timed_lease *timed = timed_fetch(clock, lease);
+    raise_rank(clock, timed, RANK_GRANT);
+    catch_up(clock, timed);
+    if (timed->deadline.at_ms > by_ms) return false;
+    *item = mark_expiring(clock, timed);
+    return true;
 }
 
 void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expire_item *items, size_t count)
@@ -230,7 +259,7 @@ void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expi
         struct timed_lease *timed = map_get(&clock->leases, items[i].lease);
         if (!timed || !timed->expiring || timed->generation != items[i].generation) continue;
         timed->expiring = false;
-        heap_set(&clock->deadlines, &timed->deadline, timed->deadline.at_ms);
+        set_deadline(clock, timed, timed->deadline.at_ms);
     }
 }
 
@@ -243,7 +272,7 @@ void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms
         clock->longest_count--;
     if (clock->longest_count == PAUSES_MAX) gap_ms = clock->longest[--clock->longest_count].ms;
     clock->longest[clock->longest_count++] = (struct pause){++clock->pauses, gap_ms};
-    settle_first(clock);
+    for (size_t rank = 0; rank < LEASE_RANKS; rank++) settle_first(clock, &clock->deadlines[rank]);
 }
 
 /* --- silent leases --- */
@@ -304,18 +333,6 @@ void lease_clock_not_heard(struct lease_clock *clock, const uint64_t *leases, si
 
 /* --- the times that all nodes keep --- */
 
-uint64_t lease_clock_generation(struct lease_clock *clock, uint64_t lease)
-{
-    const struct timed_lease *timed = timed_is_left_dormant(clock, lease) ? NULL : timed_fetch(clock, lease);
-    return timed ? timed->generation : 0;
-}
-
-bool lease_clock_is_long(const struct lease_clock *clock, uint64_t lease)
-{
-    const struct timed_lease *timed = map_get(&clock->leases, lease);
-    return timed && timed->ttl_ms > thresholds.short_lease_ms;
-}
-
 bool lease_clock_last_contact(struct lease_clock *clock, uint64_t lease, int64_t *at_ms)
 {
     const struct timed_lease *timed = timed_fetch(clock, lease);
@@ -332,7 +349,7 @@ void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int
     uint64_t earliest_ms = lesser(timed->deadline.at_ms, now_ms + TAKEOVER_HEARTBEATS * clock->heartbeat_ms);
     if (!timed->expiring && over_ms < (int64_t)timed->over_ms)
         shorten(clock, timed, over_ms > 0 ? (uint64_t)over_ms : 0);
-    if (timed->deadline.at_ms < earliest_ms) heap_set(&clock->deadlines, &timed->deadline, earliest_ms);
+    if (timed->deadline.at_ms < earliest_ms) set_deadline(clock, timed, earliest_ms);
     if (!timed->noted && silent_ms < (int64_t)timed->look.at_ms)
         look_at(clock, timed, silent_ms > (int64_t)now_ms ? (uint64_t)silent_ms : now_ms);
 }
@@ -380,7 +397,7 @@ void lease_clock_age(struct lease_clock *clock, uint64_t lease, uint64_t by_ms, 
     timed->contact_ms = timed->interval_ms = 0;
     timed->pauses = clock->pauses;
     timed->over_ms = runs_out ? now_ms : timed->over_ms - by_ms;
-    heap_set(&clock->deadlines, &timed->deadline, runs_out ? now_ms : deadline_of(clock, timed));
+    set_deadline(clock, timed, runs_out ? now_ms : deadline_of(clock, timed));
 }
 
 size_t lease_clock_count(const struct lease_clock *clock)
@@ -401,5 +418,6 @@ void lease_clock_check(const struct lease_clock *clock)
         timed_count += !timed->expiring;
         dormant_count += timed->dormant;
     }
-    CHECK(timed_count == clock->deadlines.count && dormant_count == clock->dormant_loaded);
+    for (size_t rank = 0; rank < LEASE_RANKS; rank++) timed_count -= clock->deadlines[rank].count;
+    CHECK(timed_count == 0 && dormant_count == clock->dormant_loaded);
 }

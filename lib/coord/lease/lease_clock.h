@@ -8,7 +8,7 @@
 #define COORDD_COORD_LEASE_CLOCK_H
 
 #include "base/map.h"
-#include "coord/lease/lease.h"
+#include "coord/lease/lease_dormant.h"
 
 /* How much later than the end of its TTL a lease is due. */
 uint64_t lease_margin_ms(uint64_t ttl_ms, uint64_t heartbeat_ms);
@@ -28,6 +28,19 @@ void lease_clock_free(struct lease_clock *clock);
  * This reads only one slice of the rows. The other leases get the same times when they are needed or loaded. */
 void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, struct arena *arena,
                                uint64_t term, uint64_t now_ms);
+/* Step 8. What a quorum knows about the latest renewals. */
+struct lease_witnesses {
+    struct map
+        times; /* Maps a lease to a number. The lease was not renewed after that number plus offset_ms. */
+    int64_t offset_ms;
+    /* The latest generation that the times cover, and that of a lease which may have been dormant. */
+    uint64_t covered, covered_by_all;
+};
+/* Call this directly after lease_clock_start_leading. The clock takes over the map, and shortens each lease when it
+ * reports or loads it. */
+void lease_clock_inherit(struct lease_clock *clock, struct lease_witnesses witnesses);
+/* Whether a lease that is not loaded yet could be due because of those times. */
+bool lease_clock_must_load(const struct lease_clock *clock, uint64_t now_ms);
 void lease_clock_stop_leading(struct lease_clock *clock); /* Step 6. */
 /* Frees up to `max` leases of an earlier term, and returns true once none is left. */
 bool lease_clock_free_forgotten(struct lease_clock *clock, size_t max);
@@ -51,6 +64,10 @@ void lease_clock_follow(struct lease_clock *clock, const struct lease_change *ch
  * a lease must be logged too. */
 size_t lease_clock_silent(struct lease_clock *clock, uint64_t now_ms, struct lease_silent_item *items,
                           size_t max);
+/* Like lease_clock_silent, before a node stops. It returns the long leases in memory that are not renewed regularly.
+ * *place is a cursor that starts at 0, and is SIZE_MAX after the last slice. */
+size_t lease_clock_long(struct lease_clock *clock, uint64_t now_ms, size_t *place,
+                        struct lease_silent_item *items, size_t max);
 /* Registers a renewal whose round is confirmed. Returns false if the leader may respond now. Returns true
  * if the lease is checkpointed, so the leader must first apply a lease.heard entry with the leases from
  * lease_clock_heard. */
@@ -62,11 +79,13 @@ void lease_clock_not_heard(struct lease_clock *clock, const uint64_t *leases,
                            size_t count);
 
 /* Step 10. Like lease_clock_silent, for the leases that are to become dormant. now_ms is not before the term's start. */
-size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease_silent_item *items,
+size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease_dormant_item *items,
                         size_t max);
 uint64_t lease_clock_time_ms(const struct lease_clock *clock, uint64_t now_ms); /* The lease time. */
+/* Returns a time that is not after the earliest deadline of a dormant lease, as a duration from now_ms. */
+uint64_t lease_clock_dormant_due_in_ms(const struct lease_clock *clock, uint64_t now_ms);
 /* The leader calls this for each lease that an entry has made dormant. */
-void lease_clock_follow_dormant(struct lease_clock *clock, uint64_t lease);
+void lease_clock_follow_dormant(struct lease_clock *clock, const struct lease_dormant_item *item);
 
 enum lease_state {
     LEASE_GONE,
@@ -88,10 +107,15 @@ void lease_clock_confirm(struct lease_clock *clock, uint64_t at_ms);
 
 /* Step 4. lease_clock_next_ms returns the earliest deadline, or UINT64_MAX if there is none.
  * lease_clock_due marks at most `max` leases that were due by `by_ms` as expiring, and returns them for
- * one lease.expire command. `by_ms` is when the confirmed round began. */
+ * one lease.expire command, the highest rank first. `by_ms` is when the confirmed round began. */
 uint64_t lease_clock_next_ms(const struct lease_clock *clock);
 size_t lease_clock_due(struct lease_clock *clock, uint64_t by_ms, struct lease_expire_item *items,
                        size_t max);
+/* Like lease_clock_next_ms, for the leases of at least this rank. */
+uint64_t lease_clock_next_of_rank_ms(const struct lease_clock *clock, enum lease_rank least);
+/* Like lease_clock_due, for one lease, which need not be in memory. Returns false if it is not due. */
+bool lease_clock_take_due(struct lease_clock *clock, uint64_t lease, uint64_t by_ms,
+                          struct lease_expire_item *item);
 /* Makes the leases due again if they are still marked as expiring. Call this when their expiry could not
  * be proposed, for example because the disk was full. */
 void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expire_item *items, size_t count);
@@ -101,10 +125,6 @@ void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expi
  * a leader whose iterations are all slow still expires leases. Step 10 covers dormant leases. */
 void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms);
 
-/* Loads the lease, and returns the index of the entry that created or last touched it, or 0 if it has ended or is dormant. */
-uint64_t lease_clock_generation(struct lease_clock *clock, uint64_t lease);
-/* Whether the TTL of a lease in memory is so long that it may have been dormant. */
-bool lease_clock_is_long(const struct lease_clock *clock, uint64_t lease);
 /* Loads the lease, and finds the time from which its TTL counts. Returns false if it has ended or is expiring. */
 bool lease_clock_last_contact(struct lease_clock *clock, uint64_t lease, int64_t *at_ms);
 /* Step 8. A new leader shortens a loaded lease that it knows was not renewed after at_ms, which may be negative. */

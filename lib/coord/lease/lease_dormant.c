@@ -1,6 +1,6 @@
 /* See lease_dormant.h.
  *
- * Invariant: the index and the count list exactly the leases whose rows have `dormant_ms`. */
+ * Invariant: the count includes exactly the leases whose rows have `dormant_ms`, and each of them is in one index. */
 #include "coord/lease/lease_dormant.h"
 
 #include "base/check.h"
@@ -11,7 +11,7 @@
 /* The second byte of a KEY_LEASE_DORMANT row. */
 enum part {
     PART_COUNT = 'c',    /* (none) -> the number of dormant leases */
-    PART_DUE = 'd',      /* struct lease_due -> empty */
+    PART_DUE = 'd',      /* struct lease_due -> empty; the index of a rank has this byte plus the rank */
     PART_RESTORED = 'r', /* (none) -> the lease time at the last restore */
     PART_TIME = 't'      /* (none) -> the lease time */
 };
@@ -35,9 +35,9 @@ static void set_number(struct rows *rows, enum part part, uint64_t number)
     rows_set_number(rows, key_slice(&key), number);
 }
 
-static struct key key_of_due(struct lease_due due)
+static struct key key_of_due(uint64_t rank, struct lease_due due)
 {
-    struct key key = key_of_part(PART_DUE);
+    struct key key = key_of_part((enum part)(PART_DUE + rank));
     key_number(&key, due.at_ms);
     key_number(&key, due.lease);
     return key;
@@ -85,9 +85,9 @@ struct lease_due lease_due_of(const struct lease_row *row)
     return (struct lease_due){row->dormant_ms + row->left_ms + row->ttl_ms / 100, row->id};
 }
 
-bool lease_due_seek(struct rows *rows, struct lease_due *due)
+bool lease_due_seek(struct rows *rows, enum lease_rank rank, struct lease_due *due)
 {
-    struct key from = key_of_due(*due);
+    struct key from = key_of_due(rank, *due);
     struct slice key, value;
     if (!rows_next(rows, &from, 2, &key, &value)) return false;
     key = slice_skip(key, 2);
@@ -95,10 +95,20 @@ bool lease_due_seek(struct rows *rows, struct lease_due *due)
     return true;
 }
 
+/* Below level 11, every lease is in the first index. */
+static bool delete_from_index(struct rows *rows, struct lease_due due)
+{
+    for (uint64_t rank = 0; rank < LEASE_RANKS; rank++) {
+        struct key key = key_of_due(rank, due);
+        if (rows_delete(rows, key_slice(&key))) return true;
+    }
+    return false;
+}
+
 void lease_dormant_remove(struct apply *apply, struct lease_row *row)
 {
-    struct key key = lease_row_key(row), due = key_of_due(lease_due_of(row));
-    CHECK(row_delete(apply, key_slice(&key)) && rows_delete(apply->rows, key_slice(&due)));
+    struct key key = lease_row_key(row);
+    CHECK(row_delete(apply, key_slice(&key)) && delete_from_index(apply->rows, lease_due_of(row)));
     set_number(apply->rows, PART_COUNT, lease_dormant_count(apply->rows) - 1);
     row->dormant_ms = row->left_ms = 0;
 }
@@ -114,11 +124,12 @@ void lease_dormant_reset(struct apply *apply)
 /* --- the command --- */
 
 static const struct field item_fields[] = {
-    FIELD(1, LEASE, lease_silent_item, lease, "lease"),
-    FIELD(2, UINT, lease_silent_item, generation, "generation"),
-    FIELD(3, UINT, lease_silent_item, left_ms, "left_ms"),
+    FIELD(1, LEASE, lease_dormant_item, lease, "lease"),
+    FIELD(2, UINT, lease_dormant_item, generation, "generation"),
+    FIELD(3, UINT, lease_dormant_item, left_ms, "left_ms"),
+    FIELD(4, UINT, lease_dormant_item, rank, "rank", .max = RANK_GRANT, .level = 11),
 };
-static const struct record item_record = RECORD("lease_dormant_item", lease_silent_item, item_fields);
+static const struct record item_record = RECORD("lease_dormant_item", lease_dormant_item, item_fields);
 static const struct field dormant_fields[] = {
     FIELD(1, UINT, lease_dormant_args, term, "term"),
     FIELD(2, UINT, lease_dormant_args, time_ms, "time_ms"),
@@ -126,7 +137,8 @@ static const struct field dormant_fields[] = {
 };
 const struct record lease_dormant_record = RECORD("lease_dormant", lease_dormant_args, dormant_fields);
 
-static void make_dormant(struct apply *apply, struct lease_row *row, uint64_t time_ms, uint64_t left_ms)
+static void make_dormant(struct apply *apply, struct lease_row *row, uint64_t time_ms,
+                         const struct lease_dormant_item *item)
 {
     struct key key = lease_row_key(row);
     if (row->dormant_ms)
@@ -134,10 +146,10 @@ static void make_dormant(struct apply *apply, struct lease_row *row, uint64_t ti
     else
         CHECK(row_delete(apply, key_slice(&key)));
     row->dormant_ms = time_ms;
-    row->left_ms = lesser(left_ms, row->ttl_ms);
+    row->left_ms = lesser(item->left_ms, row->ttl_ms);
     key = lease_row_key(row);
     row_put(apply, key_slice(&key), lease_row_record, row);
-    key = key_of_due(lease_due_of(row));
+    key = key_of_due(lesser(item->rank, RANK_GRANT), lease_due_of(row));
     rows_put(apply->rows, key_slice(&key), slice_of(NULL, 0));
     set_number(apply->rows, PART_COUNT, lease_dormant_count(apply->rows) + 1);
 }
@@ -145,7 +157,7 @@ static void make_dormant(struct apply *apply, struct lease_row *row, uint64_t ti
 void lease_dormant_apply(struct apply *apply, const void *arguments)
 {
     const struct lease_dormant_args *args = arguments;
-    const struct lease_silent_item *items = args->items.items;
+    const struct lease_dormant_item *items = args->items.items;
     uint64_t time_ms = larger(args->time_ms, lease_stored_time_ms(apply->rows));
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
     if (args->term != apply->term) return;
@@ -153,8 +165,17 @@ void lease_dormant_apply(struct apply *apply, const void *arguments)
     for (size_t i = 0; i < args->items.count; i++) {
         struct lease_row row;
         if (!lease_get_running(apply, items[i].lease, &row) || !lease_can_be_dormant(&row)) continue;
-        if (row.generation == items[i].generation) make_dormant(apply, &row, time_ms, items[i].left_ms);
+        if (row.generation == items[i].generation) make_dormant(apply, &row, time_ms, &items[i]);
     }
+}
+
+static bool is_indexed(struct rows *rows, struct lease_due due)
+{
+    for (uint64_t rank = 0; rank < LEASE_RANKS; rank++) {
+        struct key key = key_of_due(rank, due);
+        if (rows_has(rows, key_slice(&key))) return true;
+    }
+    return false;
 }
 
 void lease_dormant_check(struct apply *apply)
@@ -162,12 +183,12 @@ void lease_dormant_check(struct apply *apply)
     struct key from = lease_key(0, true);
     struct slice key;
     struct lease_row row;
-    uint64_t count = 0;
+    uint64_t count = 0, indexed = 0;
     for (; row_next(apply, &from, 1, &key, lease_row_record, &row); count++) {
-        struct key due = key_of_due(lease_due_of(&row));
         CHECK(row.dormant_ms && row.dormant_ms <= lease_stored_time_ms(apply->rows) && !row.ending);
-        CHECK(rows_has(apply->rows, key_slice(&due)));
+        CHECK(is_indexed(apply->rows, lease_due_of(&row)));
     }
-    CHECK(count == lease_dormant_count(apply->rows));
-    CHECK(count == rows_count(apply->rows, key_of_part(PART_DUE)));
+    for (uint64_t rank = 0; rank < LEASE_RANKS; rank++)
+        indexed += rows_count(apply->rows, key_of_part((enum part)(PART_DUE + rank)));
+    CHECK(count == lease_dormant_count(apply->rows) && count == indexed);
 }

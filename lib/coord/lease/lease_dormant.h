@@ -2,7 +2,7 @@
 #ifndef COORDD_COORD_LEASE_DORMANT_H
 #define COORDD_COORD_LEASE_DORMANT_H
 
-#include "coord/lease/lease.h"
+#include "coord/lease/lease_rank.h"
 #include "coord/store/key.h"
 
 /* The key of a dormant lease's row has a byte before the ID with which no ID begins. These rows therefore follow the
@@ -22,10 +22,14 @@ static inline struct key lease_key(uint64_t lease, bool dormant)
 /* Returns the ID from the key of either kind of row. `name` is that key without its kind. */
 uint64_t lease_of_row_name(struct slice name);
 
+struct lease_dormant_item {
+    uint64_t lease, generation, left_ms;
+    uint64_t rank; /* An enum lease_rank. */
+};
 /* The lease.dormant command stores the lease time, and makes leases dormant with the time that they had left then. */
 struct lease_dormant_args {
     uint64_t term, time_ms;
-    struct list items; /* struct lease_silent_item, at most 1,024 */
+    struct list items; /* struct lease_dormant_item, at most 1,024 */
 };
 extern const struct record lease_dormant_record;
 extern const struct operation *const operation_lease_dormant;
@@ -40,13 +44,13 @@ uint64_t lease_stored_time_ms(struct rows *rows);
 /* When the TTL of a dormant lease runs out. After a restore, that can be later than its row and the index show. */
 uint64_t lease_dormant_over_ms(struct rows *rows, const struct lease_row *row);
 
-/* A place in the index of dormant leases, which is ordered by the end of the TTL plus the margin for clock rates. */
+/* A place in an index of dormant leases. Each rank has one, ordered by the end of the TTL plus the margin for clock rates. */
 struct lease_due {
     uint64_t at_ms, lease;
 };
 struct lease_due lease_due_of(const struct lease_row *row);
 /* Moves *due to the first lease at or after it. Returns false if there is none. */
-bool lease_due_seek(struct rows *rows, struct lease_due *due);
+bool lease_due_seek(struct rows *rows, enum lease_rank rank, struct lease_due *due);
 
 /* Deletes the rows of a dormant lease, and turns *row into that of an ordinary lease, which the caller may store. */
 void lease_dormant_remove(struct apply *apply, struct lease_row *row);

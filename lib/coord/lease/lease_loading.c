@@ -69,14 +69,52 @@ static uint64_t spread_ms(struct lease_clock *clock, const struct timed_lease *t
     return (timed->lease * 0x9e3779b97f4a7c15u >> 20) % (lesser(timed->ttl_ms / 10, SPREAD_MAX_MS) + 1);
 }
 
+/* Step 8. Finds the time after which the lease was not renewed. A voter that has not applied the entry that woke a dormant
+ * lease has ignored its renewals, so every copy must cover a lease that may have been dormant. */
+static bool find_witnessed(const struct lease_clock *clock, const struct timed_lease *timed, int64_t *at_ms)
+{
+    const struct lease_witnesses *witnesses = &clock->witnesses;
+    uintptr_t time = (uintptr_t)map_get(&witnesses->times, timed->lease);
+    if (!time || timed->dormant || timed->generation > witnesses->covered) return false;
+    *at_ms = (int64_t)time + witnesses->offset_ms;
+    return timed->generation <= witnesses->covered_by_all || timed->ttl_ms <= thresholds.short_lease_ms;
+}
+
+static void shorten_if_witnessed(struct lease_clock *clock, const struct timed_lease *timed)
+{
+    int64_t at_ms;
+    if (find_witnessed(clock, timed, &at_ms))
+        lease_clock_set_last_contact(clock, timed->lease, at_ms, clock->began_ms);
+}
+
+/* A node's session gets its grants without being touched. */
+void timed_classify(struct lease_clock *clock, struct timed_lease *timed)
+{
+    struct lease_row row;
+    if (timed->rank == RANK_GRANT) return;
+    enum lease_contents contents = lease_contents_of(clock->rows, timed->lease);
+    timed->has_keys = contents == CONTAINS_KEYS;
+    if (contents == CONTAINS_GRANT ||
+        (contents == CONTAINS_NOTHING && read_row(clock, timed->lease, &row) && row.kind == LEASE_SESSION))
+        raise_rank(clock, timed, RANK_GRANT);
+}
+
+/* The rank of a dormant lease is that of its index. */
 static struct timed_lease *load(struct lease_clock *clock, const struct lease_row *row)
 {
     struct timed_lease *timed = add(clock, row->id);
     *timed = describe(clock, row);
     clock->dormant_loaded += timed->dormant;
-    heap_set(&clock->deadlines, &timed->deadline,
-             timed->deadline.at_ms + (timed->dormant ? 0 : spread_ms(clock, timed)));
-    if (!timed->dormant) look_later(clock, timed, clock->began_ms);
+    if (timed->dormant) {
+        set_deadline(clock, timed, timed->deadline.at_ms);
+        return timed;
+    }
+    if (row->kind != LEASE_OWN)
+        raise_rank(clock, timed, row->kind == LEASE_NAMED ? RANK_INHERITED : RANK_GRANT);
+    timed_classify(clock, timed);
+    set_deadline(clock, timed, timed->deadline.at_ms + spread_ms(clock, timed));
+    look_later(clock, timed, clock->began_ms);
+    shorten_if_witnessed(clock, timed);
     return timed;
 }
 
@@ -85,8 +123,13 @@ const struct timed_lease *timed_find(const struct lease_clock *clock, uint64_t l
 {
     const struct timed_lease *timed = lease ? map_get(&clock->leases, lease) : NULL;
     struct lease_row row;
+    int64_t at_ms;
     if (timed || !is_unloaded(clock, lease, &row)) return timed;
     *spare = describe(clock, &row);
+    if (find_witnessed(clock, spare, &at_ms)) {
+        int64_t over_ms = at_ms + (int64_t)spare->ttl_ms;
+        spare->promised_ms = lesser(spare->promised_ms, over_ms > 0 ? (uint64_t)over_ms : 0);
+    }
     return spare;
 }
 
@@ -102,17 +145,39 @@ bool timed_is_left_dormant(const struct lease_clock *clock, uint64_t lease)
     return clock->leading && !map_get(&clock->leases, lease) && lease_is_dormant(clock->rows, lease);
 }
 
+/* A key with a TTL is rarely renewed, so it can become dormant merely to age across restarts. */
+static bool ages_dormant(const struct lease_clock *clock, const struct timed_lease *timed)
+{
+    return clock->dormancy && timed->ttl_ms > thresholds.short_lease_ms && timed->rank < RANK_RENEWED &&
+           (timed->ttl_ms > LEASE_TTL_MAX_MS || (timed->has_keys && !timed->renewed));
+}
+
+/* A crash during the delay loses a fifth of the term. In a long term, the checkpoints of step 7 lose less. */
+bool timed_consider(struct lease_clock *clock, struct timed_lease *timed, uint64_t now_ms,
+                    uint64_t crowded_ms)
+{
+    uint64_t delay_ms = larger((now_ms - clock->began_ms) / 4, IDLE_HEARTBEATS * clock->heartbeat_ms);
+    uint64_t silence_ms = lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2;
+    if (is_crowded_for(clock, timed))
+        nominate(clock, timed, crowded_ms);
+    else if (ages_dormant(clock, timed) && (delay_ms < silence_ms || timed->ttl_ms > LEASE_TTL_MAX_MS))
+        nominate(clock, timed, now_ms + lesser(delay_ms, silence_ms));
+    else
+        return false;
+    return true;
+}
+
 /* If leases cannot become dormant and fill half of the memory, those with distant deadlines wait for a later pass. */
 static void scan_row(struct lease_clock *clock, const struct lease_row *row, uint64_t now_ms)
 {
     struct timed_lease *timed = map_get(&clock->leases, row->id);
-    if (!timed && clock->leases.count >= clock->capacity / 2 &&
+    if (!timed && clock->leases.count >= clock->capacity / 2 && !map_get(&clock->witnesses.times, row->id) &&
         describe(clock, row).over_ms > now_ms + thresholds.short_lease_ms) {
         clock->scan.skipped = true;
         return;
     }
     if (!timed) timed = load(clock, row);
-    if (!timed->candidate && is_crowded_for(clock, timed)) nominate(clock, timed, now_ms);
+    if (!timed->candidate) timed_consider(clock, timed, now_ms, now_ms);
 }
 
 static bool scan_slice(struct lease_clock *clock, struct arena *arena, uint64_t now_ms)
@@ -132,6 +197,7 @@ static bool scan_slice(struct lease_clock *clock, struct arena *arena, uint64_t 
         clock->scan.last = 0;
         clock->scan.skipped = false;
         map_free(&clock->scan.per_second);
+        map_free(&clock->witnesses.times);
         return false;
     }
     return true;
@@ -145,26 +211,41 @@ bool lease_clock_load(struct lease_clock *clock, uint64_t now_ms)
     return more;
 }
 
-static void seek_due(struct lease_clock *clock)
+/* A lease that the witnesses shorten is not due before the takeover has ended. */
+bool lease_clock_must_load(const struct lease_clock *clock, uint64_t now_ms)
 {
-    if (!lease_due_seek(clock->rows, &clock->due)) clock->due.at_ms = UINT64_MAX;
+    return clock->witnesses.times.count &&
+           now_ms >= clock->began_ms + TAKEOVER_HEARTBEATS * clock->heartbeat_ms;
 }
 
-/* After a restore, a lease can be far from due when the index lists it. It then becomes dormant again. */
-bool lease_clock_load_due(struct lease_clock *clock, uint64_t now_ms)
+static void seek_due(struct lease_clock *clock, enum lease_rank rank)
+{
+    if (!lease_due_seek(clock->rows, rank, &clock->due[rank])) clock->due[rank].at_ms = UINT64_MAX;
+}
+
+/* Each rank may use more memory than those below it, so their backlog cannot keep it out. After a restore, a lease can be
+ * far from due when the index lists it. It then becomes dormant again. */
+static bool load_next_due(struct lease_clock *clock, enum lease_rank rank, uint64_t now_ms)
 {
     uint64_t by_ms = now_ms + AHEAD_HEARTBEATS * clock->heartbeat_ms;
-    for (size_t count = 0;; count++) {
-        if (count == thresholds.loaded_leases) return true;
-        if (clock->due.at_ms > lease_clock_time_ms(clock, by_ms) ||
-            clock->dormant_loaded >= (size_t)DUE_SLICES * thresholds.loaded_leases)
-            return false;
-        struct timed_lease *timed = timed_fetch(clock, clock->due.lease);
-        if (timed && timed->dormant && deadline_of(clock, timed) > by_ms + clock->heartbeat_ms)
-            nominate(clock, timed, now_ms);
-        clock->due.lease++;
-        seek_due(clock);
-    }
+    if (clock->due[rank].at_ms > lease_clock_time_ms(clock, by_ms) ||
+        clock->dormant_loaded >= ((size_t)DUE_SLICES + rank) * thresholds.loaded_leases)
+        return false;
+    struct timed_lease *timed = timed_fetch(clock, clock->due[rank].lease);
+    if (timed) raise_rank(clock, timed, rank);
+    if (timed && timed->dormant && deadline_of(clock, timed) > by_ms + clock->heartbeat_ms)
+        nominate(clock, timed, now_ms);
+    clock->due[rank].lease++;
+    seek_due(clock, rank);
+    return true;
+}
+
+bool lease_clock_load_due(struct lease_clock *clock, uint64_t now_ms)
+{
+    size_t count = 0;
+    for (enum lease_rank rank = LEASE_RANKS; rank--;)
+        while (count < thresholds.loaded_leases && load_next_due(clock, rank, now_ms)) count++;
+    return count == thresholds.loaded_leases;
 }
 
 bool lease_clock_is_loaded(const struct lease_clock *clock)
@@ -200,8 +281,16 @@ void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, str
     clock->capacity = SIZE_MAX;
     clock->began_ms = clock->started_ms = now_ms;
     clock->began_time_ms = lease_stored_time_ms(rows);
-    seek_due(clock);
+    for (enum lease_rank rank = RANK_PLAIN; rank < LEASE_RANKS; rank++) seek_due(clock, rank);
     scan_slice(clock, arena, now_ms);
+}
+
+void lease_clock_inherit(struct lease_clock *clock, struct lease_witnesses witnesses)
+{
+    clock->witnesses = witnesses;
+    for (size_t i = 0; i < clock->leases.capacity; i++)
+        if (clock->leases.slots[i].value) shorten_if_witnessed(clock, clock->leases.slots[i].value);
+    if (clock->scan.complete) map_free(&clock->witnesses.times);
 }
 
 /* --- dormant leases --- */
@@ -225,12 +314,13 @@ static bool may_become_dormant(const struct lease_clock *clock, const struct tim
 {
     struct lease_row row;
     if (timed->expiring || timed->heard) return false;
-    return timed->dormant || (timed->over_ms > now_ms && is_crowded_for(clock, timed) &&
-                              read_row(clock, timed->lease, &row) && lease_can_be_dormant(&row));
+    return timed->dormant ||
+           (timed->over_ms > now_ms && (is_crowded_for(clock, timed) || ages_dormant(clock, timed)) &&
+            read_row(clock, timed->lease, &row) && lease_can_be_dormant(&row));
 }
 
 /* A lease stays a candidate until its entry is applied, because proposing that can fail. */
-size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease_silent_item *items,
+size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease_dormant_item *items,
                         size_t max)
 {
     size_t count = 0, left = max + thresholds.loaded_leases;
@@ -245,18 +335,47 @@ size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease
         nominate(clock, timed, now_ms + IDLE_HEARTBEATS * clock->heartbeat_ms);
         if (left_ms > timed->ttl_ms) continue; /* It was renewed after now_ms. */
         timed->noted = true;
-        items[count++] = (struct lease_silent_item){timed->lease, timed->generation, left_ms};
+        if (timed->dormant) timed_classify(clock, timed); /* Level 10 has stored no ranks. */
+        items[count++] = (struct lease_dormant_item){timed->lease, timed->generation, left_ms, timed->rank};
     }
     return count;
 }
 
-void lease_clock_follow_dormant(struct lease_clock *clock, uint64_t lease)
+static bool is_long_and_idle(const struct lease_clock *clock, const struct timed_lease *timed,
+                             uint64_t now_ms)
 {
+    struct lease_row row;
+    if (timed->expiring || timed->heard || timed->dormant || timed->ttl_ms <= thresholds.short_lease_ms)
+        return false;
+    if (timed->interval_ms && now_ms <= timed->contact_ms + 2 * timed->interval_ms) return false;
+    return timed->over_ms > now_ms && timed->over_ms < now_ms + timed->ttl_ms &&
+           read_row(clock, timed->lease, &row) && lease_can_be_dormant(&row);
+}
+
+size_t lease_clock_long(struct lease_clock *clock, uint64_t now_ms, size_t *place,
+                        struct lease_silent_item *items, size_t max)
+{
+    size_t count = 0;
+    for (size_t left = thresholds.loaded_leases; left && count < max && *place < clock->leases.capacity;
+         left--) {
+        struct timed_lease *timed = clock->leases.slots[(*place)++].value;
+        if (!timed || !is_long_and_idle(clock, timed, now_ms)) continue;
+        timed->noted = true;
+        items[count++] = (struct lease_silent_item){timed->lease, timed->generation, timed->over_ms - now_ms};
+    }
+    if (*place >= clock->leases.capacity) *place = SIZE_MAX;
+    return count;
+}
+
+void lease_clock_follow_dormant(struct lease_clock *clock, const struct lease_dormant_item *item)
+{
+    uint64_t lease = item->lease;
+    struct lease_due *due = &clock->due[lesser(item->rank, RANK_GRANT)];
     struct timed_lease *timed = map_get(&clock->leases, lease);
     struct lease_row row;
     CHECK(read_row(clock, lease, &row));
     uint64_t due_ms = lease_due_of(&row).at_ms;
-    if (due_ms <= clock->due.at_ms) clock->due = (struct lease_due){due_ms, 0};
+    if (due_ms <= due->at_ms) *due = (struct lease_due){due_ms, 0};
     if (!timed || !(timed->heard || timed->expiring)) {
         forget(clock, lease);
         return;
@@ -266,9 +385,22 @@ void lease_clock_follow_dormant(struct lease_clock *clock, uint64_t lease)
     timed->dormant = true;
 }
 
+static uint64_t first_due_ms(const struct lease_clock *clock)
+{
+    uint64_t at_ms = UINT64_MAX;
+    for (size_t rank = 0; rank < LEASE_RANKS; rank++) at_ms = lesser(at_ms, clock->due[rank].at_ms);
+    return at_ms;
+}
+
+uint64_t lease_clock_dormant_due_in_ms(const struct lease_clock *clock, uint64_t now_ms)
+{
+    uint64_t at_ms = clock->dormant_loaded ? 0 : first_due_ms(clock);
+    return at_ms - lesser(at_ms, lease_clock_time_ms(clock, now_ms));
+}
+
 size_t lease_clock_dormant_count(const struct lease_clock *clock)
 {
-    bool may_exist = clock->leading && (clock->dormant_loaded || clock->due.at_ms != UINT64_MAX);
+    bool may_exist = clock->leading && (clock->dormant_loaded || first_due_ms(clock) != UINT64_MAX);
     return may_exist ? lease_dormant_count(clock->rows) : 0;
 }
 

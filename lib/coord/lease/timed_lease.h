@@ -16,7 +16,8 @@ enum {
     AGAIN_HASTE = 2,
     /* A lease stays in memory at least this long, so that a waiting renewal can finish. */
     IDLE_HEARTBEATS = 5,
-    UNRENEWED_FACTOR = 5 /* See is_crowded_for. */
+    TAKEOVER_HEARTBEATS = 5, /* Followers need this long to resend their renewals to a new leader. */
+    UNRENEWED_FACTOR = 5     /* See is_crowded_for. */
 };
 
 struct timed_lease {
@@ -33,6 +34,8 @@ struct timed_lease {
     bool renewed : 1;          /* This leader has renewed it, or an entry has touched it. */
     bool candidate : 1; /* `look` is in the heap of candidates for dormancy, and not in that of looks. */
     bool dormant : 1;
+    bool has_keys : 1;
+    unsigned rank : 2; /* An enum lease_rank, which selects the heap of `deadline`. It only rises. */
 };
 
 struct lease_clock {
@@ -44,7 +47,7 @@ struct lease_clock {
     unsigned haste; /* see silence_of */
     struct map leases;
     struct map forgotten; /* Those of an earlier term. Its capacity counts the slots that remain. */
-    struct heap deadlines, looks, candidates;
+    struct heap deadlines[LEASE_RANKS], looks, candidates;
     struct rows *rows;
     uint64_t began_ms, began_time_ms; /* The start of the term, and the lease time at that moment. */
     uint64_t stopped_ms;              /* How long the lease time has stood still in this term. */
@@ -56,7 +59,8 @@ struct lease_clock {
         bool complete;          /* An earlier pass has left none. */
         struct map per_second;  /* second + 1 -> how many leases are due in it */
     } scan;
-    struct lease_due due; /* The dormant leases before this place are in memory. */
+    struct lease_witnesses witnesses;  /* They are kept until the scan is complete. */
+    struct lease_due due[LEASE_RANKS]; /* The dormant leases before these places are in memory. */
     size_t dormant_loaded;
     struct pause {
         uint32_t number;
@@ -74,6 +78,11 @@ const struct timed_lease *timed_find(const struct lease_clock *clock, uint64_t l
 struct timed_lease *timed_fetch(struct lease_clock *clock, uint64_t lease);
 /* Whether the lease is dormant and not in memory. */
 bool timed_is_left_dormant(const struct lease_clock *clock, uint64_t lease);
+/* Raises the rank to that of the lease's attachments. */
+void timed_classify(struct lease_clock *clock, struct timed_lease *timed);
+/* Makes the lease a candidate for dormancy if it qualifies, and returns whether it does. */
+bool timed_consider(struct lease_clock *clock, struct timed_lease *timed, uint64_t now_ms,
+                    uint64_t crowded_ms);
 /* Stops the lease time for a pause that has just ended, if that was long. */
 void lease_time_pause(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms);
 
@@ -81,6 +90,20 @@ static inline uint64_t deadline_of(const struct lease_clock *clock, const struct
 {
     if (timed->dormant && !timed->over_ms) return 0; /* Its TTL ran out before this machine started. */
     return timed->over_ms + lease_margin_ms(timed->ttl_ms, clock->heartbeat_ms);
+}
+
+static inline void set_deadline(struct lease_clock *clock, struct timed_lease *timed, uint64_t at_ms)
+{
+    heap_set(&clock->deadlines[timed->rank], &timed->deadline, at_ms);
+}
+
+static inline void raise_rank(struct lease_clock *clock, struct timed_lease *timed, enum lease_rank rank)
+{
+    if (rank <= timed->rank) return;
+    bool is_scheduled = timed->deadline.place;
+    heap_remove(&clock->deadlines[timed->rank], &timed->deadline);
+    timed->rank = rank & 3u;
+    if (is_scheduled) set_deadline(clock, timed, timed->deadline.at_ms);
 }
 
 /* Returns how long a lease must be silent before it is checkpointed. Regular renewals are more frequent. Some terms
@@ -142,7 +165,7 @@ static inline void forget(struct lease_clock *clock, uint64_t lease)
 {
     struct timed_lease *timed = map_remove(&clock->leases, lease);
     if (!timed) return;
-    heap_remove(&clock->deadlines, &timed->deadline);
+    heap_remove(&clock->deadlines[timed->rank], &timed->deadline);
     clear_look(clock, timed);
     clock->dormant_loaded -= timed->dormant;
     free(timed);

@@ -87,7 +87,7 @@ static void check_inherited_deadlines(const struct sim_node *sim)
             check_deadline(sim, &row, pace.over_ms);
     for (row.id = 0; lease_next(node->rows, &arena, row.id, &row);) {
         uint64_t left_ms = lease_clock_remaining(node->leases, row.id, node->now_ms);
-        if (left_ms && row.dormant_ms) check_deadline(sim, &row, node->now_ms + left_ms);
+        if (left_ms) check_deadline(sim, &row, node->now_ms + left_ms);
     }
     arena_free(&arena);
 }

@@ -70,7 +70,7 @@ static void a_dormant_lease_with_actions_counts_once(void **state)
     struct coord_world *world = *state;
     struct apply apply;
     DO("lease.create", "{\"ttl\":\"1h\",\"on_expire\":[{\"op\":\"kv.put\",\"key\":\"a\",\"value\":\"b\"}]}");
-    struct lease_silent_item item = {world->index << LEASE_ENTRY_BITS, world->index, 1000};
+    struct lease_dormant_item item = {world->index << LEASE_ENTRY_BITS, world->index, 1000, RANK_PLAIN};
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     lease_dormant_apply(&apply, &(struct lease_dormant_args){1, 1, {&item, 1}});
     assert_true(lease_is_dormant(world->rows, item.lease));

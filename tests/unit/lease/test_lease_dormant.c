@@ -21,7 +21,7 @@ static struct rows *rows;
 static struct arena arena;
 static struct lease_clock *leases;
 static uint64_t index_now, term, now_ms;
-static struct lease_silent_item proposed[MANY];
+static struct lease_dormant_item proposed[MANY];
 
 /* --- the leader's steps --- */
 
@@ -70,7 +70,7 @@ static void commit(size_t count)
     lease_dormant_apply(
         apply, &(struct lease_dormant_args){term, lease_clock_time_ms(leases, now_ms), {proposed, count}});
     for (size_t i = 0; i < count; i++)
-        if (lease_is_dormant(rows, proposed[i].lease)) lease_clock_follow_dormant(leases, proposed[i].lease);
+        if (lease_is_dormant(rows, proposed[i].lease)) lease_clock_follow_dormant(leases, &proposed[i]);
     follow(apply);
 }
 
@@ -148,7 +148,6 @@ static void a_dormant_lease_takes_no_memory_and_ends_on_time(void **state)
     assert_int_equal(lease_clock_state(leases, lease), LEASE_ALIVE);
     assert_int_equal(remaining(lease), TTL_MS - IDLE_MS);
     assert_true(lease_clock_announce(leases, lease, now_ms));
-    assert_int_equal(lease_clock_generation(leases, lease), 0);
     assert_int_equal(expire(0), 0);
     assert_int_equal(lease_clock_total(leases), 1);
     now_ms = deadline_ms - 1;
@@ -251,7 +250,7 @@ static void only_long_leases_of_a_crowded_leader_become_dormant(void **state)
 {
     (void)state;
     thresholds.resident_leases = 1;
-    uint64_t first = create_as(LEASE_NAMED, LEASE_KEYS_TTL_MAX_MS);
+    uint64_t first = create();
     uint64_t second = create_as(LEASE_NAMED, LEASE_KEYS_TTL_MAX_MS);
     for (int i = 0; i < 5; i++) create_as(LEASE_NAMED, thresholds.short_lease_ms);
     create_as(LEASE_MEMBER, TTL_MS);
