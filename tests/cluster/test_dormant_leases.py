@@ -77,6 +77,28 @@ def test_dormant_leases_survive_a_failover(tmp_path: Path) -> None:
         await_dormancy(cluster[heir])
 
 
+@pytest.mark.parametrize("count", [1, 3])
+def test_long_leases_age_across_restarts(tmp_path: Path, count: int) -> None:
+    with Cluster(tmp_path, count, *STEADY) as cluster:
+        node, sent = cluster["n1"], time.monotonic()
+        call(node, "PUT", "kv/key?ttl=7d", "x")
+        key = listed(node)[0]
+        lock = call(node, "POST", "locks/job/acquire?ttl=1h")["lease"]
+        ttls = {key: WEEK_MS, lock: 3_600_000}
+
+        def age_ms(lease: str) -> int:
+            return ttls[lease] - remaining_ms(node, lease)
+
+        until(lambda: age_ms(lock) > 1500, "the leases have aged", pause_s=0.05)
+        for name in cluster.followers() + [cluster.leader()]:
+            cluster.stop(name)
+        cluster.launch(*cluster.nodes)
+        cluster.wait_ready()
+        assert "leases=" not in cluster.logs(1000)
+        for lease in ttls:
+            assert 1000 < age_ms(lease) < 1000 * (time.monotonic() - sent) + 10
+
+
 @needs_released
 def test_a_rolling_upgrade_keeps_every_lease(tmp_path: Path) -> None:
     with run(LAST_RELEASE, lambda: Cluster(tmp_path, 3).start()) as cluster:

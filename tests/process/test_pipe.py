@@ -238,6 +238,8 @@ def test_a_late_answer_is_not_taken_for_the_next_task(node, pipe):
     assert worker.task()["id"] == second
     worker.send("done in time")
     assert task(node, second, "done")["result"] == "in time"
+    message = worker.close()[1]
+    assert "the task's timeout was about to expire" in message and "--max-hold" not in message
 
 
 @pytest.mark.parametrize("lines", ["ok", "Done", "done two\nlines", "\x1b[2J" + "x" * 100000], ids=lambda text: repr(text[:12]))

@@ -105,8 +105,14 @@ void contacts_forget(struct node *node, uint64_t lease, uint64_t index)
 
 /* --- sending --- */
 
-/* The slots are visited with a large odd stride. In slot order, the leases would form long collision
- * chains in the receiver's growing hash table. */
+/* In slot order, the leases would form long collision chains in a receiver's growing hash table, and in random order each
+ * would cost both nodes a cache miss. Short runs of slots are therefore visited with a large odd stride. */
+static const struct map_slot *slot_to_send(const struct map *times, size_t i)
+{
+    enum { RUN = 16 };
+    return &times->slots[(i / RUN * 0x9e3779b1u * RUN + i % RUN) & (times->capacity - 1)];
+}
+
 static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t nonce)
 {
     const struct contacts *contacts = &node->leader.contacts;
@@ -114,7 +120,7 @@ static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t no
     struct wire_contact *items = arena_alloc(&node->turn, contacts->times.count * sizeof *items);
     size_t count = 0;
     for (size_t i = 0; i < contacts->times.capacity; i++) {
-        const struct map_slot *slot = &contacts->times.slots[i * 0x9e3779b1u % contacts->times.capacity];
+        const struct map_slot *slot = slot_to_send(&contacts->times, i);
         if (!slot->key) continue;
         int64_t age_ms = (int64_t)node->now_ms - time_of(slot);
         items[count++] = (struct wire_contact){slot->key, age_ms > 0 ? (uint64_t)age_ms : 0};

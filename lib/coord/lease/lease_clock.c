@@ -244,7 +244,8 @@ bool lease_clock_take_due(struct lease_clock *clock, uint64_t lease, uint64_t by
 {
     struct timed_lease spare;
     const struct timed_lease *found = timed_find(clock, lease, &spare);
-    if (!found || found->expiring || found->deadline.at_ms > by_ms) return false;
+    /* A dormant lease that is not due must stay out of the memory. */
+    if (!found || found->expiring || (found->dormant && found->deadline.at_ms > by_ms)) return false;
     struct timed_lease *timed = timed_fetch(clock, lease);
     raise_rank(clock, timed, RANK_GRANT);
     catch_up(clock, timed);

@@ -264,6 +264,26 @@ static void only_long_leases_of_a_crowded_leader_become_dormant(void **state)
                 lease_is_dormant(rows, session));
 }
 
+static void a_renewal_after_the_checkpoint_of_a_stop_is_logged(void **state)
+{
+    (void)state;
+    struct lease_silent_item items[MANY];
+    size_t count = 0;
+    thresholds.resident_leases = MANY;
+    uint64_t idle = create(), regular = create();
+    create_as(LEASE_MEMBER, TTL_MS);
+    create_as(LEASE_NAMED, thresholds.short_lease_ms);
+    now_ms += 3000;
+    assert_true(lease_clock_renew(leases, regular, now_ms));
+    now_ms += 2000;
+    for (size_t place = 0; place != SIZE_MAX;)
+        count += lease_clock_long(leases, now_ms, &place, items + count, 1);
+    assert_int_equal(count, 1);
+    assert_true(items[0].lease == idle && items[0].left_ms == TTL_MS - 5000);
+    assert_true(lease_clock_hear(leases, idle, now_ms));
+    assert_false(lease_clock_hear(leases, regular, now_ms));
+}
+
 static void renewals_cannot_fill_the_memory_with_long_leases(void **state)
 {
     (void)state;
@@ -443,6 +463,7 @@ int main(void)
         TEST(an_entry_of_an_earlier_generation_or_term_has_no_effect),
         TEST(a_restore_gives_a_dormant_lease_its_full_ttl),
         TEST(only_long_leases_of_a_crowded_leader_become_dormant),
+        TEST(a_renewal_after_the_checkpoint_of_a_stop_is_logged),
         TEST(renewals_cannot_fill_the_memory_with_long_leases),
         TEST(a_list_has_all_leases_in_order),
         TEST(leases_work_after_an_import_of_the_highest_revision),

@@ -363,6 +363,35 @@ static void a_leader_has_no_copy_until_it_has_loaded_all_leases(void **state)
     assert_true(elect(voter, candidate) >= TTL_MS);
 }
 
+/* The other leases have older IDs, so the last one is not in the first slice. */
+static void a_new_leader_reads_one_slice_and_shortens_the_other_leases_later(void **state)
+{
+    (void)state;
+    enum { MANY = 100 };
+    struct lease_expire_item items[MANY];
+    struct apply apply;
+    apply_begin(&apply, rows, &arena, CREATED_INDEX + 1, 1, 0);
+    for (size_t i = 1; i < MANY; i++) lease = lease_start(&apply, LEASE_NAMED, TTL_MS, SLICE(""), SLICE(""));
+    for (struct node *node = candidate; node <= voter; node++) {
+        contacts_apply(node, apply.lease_changes.first);
+        node->apply.index = apply.index;
+    }
+    pass(10000);
+    receive_heartbeats();
+    thresholds.loaded_leases = 2;
+    assert_int_equal(elect(candidate, voter), TTL_MS - 10000);
+    struct lease_clock *clock = candidate->leases;
+    uint64_t now_ms = candidate->now_ms,
+             deadline_ms = now_ms + TTL_MS - 10000 + lease_margin_ms(TTL_MS, FAKE_HEARTBEAT_MS);
+    assert_int_equal(lease_clock_count(clock), 2);
+    assert_false(lease_clock_must_load(clock, now_ms));
+    while (lease_clock_must_load(clock, now_ms + 5 * (uint64_t)FAKE_HEARTBEAT_MS))
+        lease_clock_load(clock, now_ms);
+    assert_int_equal(lease_clock_remaining(clock, lease, now_ms), TTL_MS - 10000);
+    assert_int_equal(lease_clock_due(clock, deadline_ms - 1, items, MANY), 1);
+    assert_int_equal(lease_clock_due(clock, deadline_ms, items, MANY), MANY - 1);
+}
+
 /* The leader still sends heartbeats, but it receives nothing and can confirm no renewal. */
 static void the_time_without_a_quorum_does_not_count(void **state)
 {
@@ -531,6 +560,7 @@ int main(void)
         TEST(a_voter_for_which_a_lease_is_still_dormant_knows_none_of_its_renewals),
         TEST(a_copy_keeps_a_lease_that_it_knows_to_have_woken),
         TEST(a_leader_has_no_copy_until_it_has_loaded_all_leases),
+        TEST(a_new_leader_reads_one_slice_and_shortens_the_other_leases_later),
         TEST(replaying_an_entry_that_the_copy_covers_is_no_renewal),
         TEST(the_time_without_a_quorum_does_not_count),
         TEST(an_ended_lease_leaves_the_copy_and_does_not_return),
