@@ -99,14 +99,6 @@ FAKE(void, contacts_rebuild, struct node *node)
     forgive_copy(before);
 }
 
-FAKE(bool, contacts_start_leading, struct node *node)
-{
-    uint64_t before = steps;
-    bool known = REAL(contacts_start_leading)(node);
-    forgive_copy(before);
-    return known;
-}
-
 uint64_t meter_steps(void)
 {
     return steps;
