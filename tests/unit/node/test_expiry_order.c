@@ -76,7 +76,8 @@ static int tear_down(void **state)
 static void a_lock_overtakes_a_backlog(void **state)
 {
     (void)state;
-    uint64_t last = create_leases(BACKLOG, LEASE_NAMED, TTL_MS);
+    create_leases(BACKLOG, LEASE_NAMED, TTL_MS);
+    uint64_t last = create_leases(1, LEASE_NAMED, TTL_MS);
     assert_in_range(expire(run_command("lock.acquire", "name=a ttl=2100ms")), 1, BACKLOG / 4);
     expire(last);
 }
@@ -116,7 +117,8 @@ static void grants_with_waiters_overtake_other_grants(void **state)
 static void a_waiter_does_not_shorten_a_lease(void **state)
 {
     (void)state;
-    uint64_t last = create_leases(BACKLOG, LEASE_SESSION, TTL_MS);
+    create_leases(BACKLOG, LEASE_SESSION, TTL_MS);
+    uint64_t last = create_leases(1, LEASE_SESSION, TTL_MS);
     uint64_t hold = run_command("lock.acquire", "name=a ttl=1m");
     run_command("lock.acquire", "name=a wait=1m");
     expire(last);
