@@ -51,7 +51,7 @@ static void inspect_election(struct search *search, struct slice name)
     inspect_lease(search, election.row.leader->max_hold_timer);
 }
 
-/* The keys of waiters are `kind`, the object's name, a zero byte and a place. An empty *from is the beginning. */
+/* The keys of waiters are `kind`, the object's name, a zero byte and a place. */
 static void inspect_objects(struct search *search, enum key_kind kind, struct key *from,
                             void (*inspect)(struct search *search, struct slice name))
 {
@@ -73,11 +73,11 @@ static void inspect_objects(struct search *search, enum key_kind kind, struct ke
 
 size_t awaited_leases_due(struct node *node, uint64_t by_ms, struct lease_expire_item *items, size_t max)
 {
-    struct expiry *expiry = &node->leader.expiry;
+    struct awaited *awaited = &node->leader.awaited;
     struct search search = {.leases = node->leases, .by_ms = by_ms, .items = items, .max = max};
     apply_begin(&search.apply, node->rows, &node->arena, node->apply.index, 0, 0);
-    inspect_objects(&search, KEY_CANDIDATE, &expiry->next_election, inspect_election);
-    inspect_objects(&search, KEY_LOCK_WAITER, &expiry->next_lock, inspect_lock);
+    inspect_objects(&search, KEY_CANDIDATE, &awaited->next_election, inspect_election);
+    inspect_objects(&search, KEY_LOCK_WAITER, &awaited->next_lock, inspect_lock);
     arena_reset(&node->arena);
     return search.count;
 }

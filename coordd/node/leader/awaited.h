@@ -7,6 +7,10 @@
 
 struct node;
 
+struct awaited {
+    struct key next_lock, next_election; /* Where the search continues. An empty key is the beginning. */
+};
+
 /* Like lease_clock_due. Each call inspects a few locks and elections, and the next one continues after them. */
 size_t awaited_leases_due(struct node *node, uint64_t by_ms, struct lease_expire_item *items, size_t max);
 

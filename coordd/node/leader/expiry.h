@@ -9,7 +9,9 @@
 #ifndef COORDD_NODE_LEADER_EXPIRY_H
 #define COORDD_NODE_LEADER_EXPIRY_H
 
-#include "coord/store/key.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 struct node;
 
@@ -30,7 +32,6 @@ struct expiry {
     uint64_t after_ms;  /* The earliest time for the next entry. */
     size_t entries;     /* How many entries have followed the confirmed round. */
     bool grants_remain; /* The newest entry has left grants that were due. */
-    struct key next_lock, next_election; /* Where awaited.c continues. */
 };
 
 void expiry_tick(struct node *node);

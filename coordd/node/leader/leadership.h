@@ -2,6 +2,7 @@
 #ifndef COORDD_NODE_LEADER_LEADERSHIP_H
 #define COORDD_NODE_LEADER_LEADERSHIP_H
 
+#include "coordd/node/leader/awaited.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/leader/dormancy.h"
@@ -34,6 +35,7 @@ struct leadership {
     struct succession succession;
     struct leader_tasks tasks;
     struct expiry expiry;
+    struct awaited awaited;
     struct dormancy dormancy;
     struct observations observations;
     struct deferred_work deferred;

@@ -161,12 +161,20 @@ static inline struct timed_lease *add(struct lease_clock *clock, uint64_t lease)
     return timed;
 }
 
+static inline void free_if_drained(struct heap *heap)
+{
+    enum { KEPT_TIMERS = 1024 };
+    if (!heap->count && heap->capacity > KEPT_TIMERS) heap_free(heap);
+}
+
 static inline void forget(struct lease_clock *clock, uint64_t lease)
 {
     struct timed_lease *timed = map_remove(&clock->leases, lease);
     if (!timed) return;
     heap_remove(&clock->deadlines[timed->rank], &timed->deadline);
     clear_look(clock, timed);
+    free_if_drained(&clock->deadlines[timed->rank]);
+    free_if_drained(&clock->candidates);
     clock->dormant_loaded -= timed->dormant;
     free(timed);
 }
