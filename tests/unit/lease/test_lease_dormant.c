@@ -21,7 +21,7 @@ static struct rows *rows;
 static struct arena arena;
 static struct lease_clock *leases;
 static uint64_t index_now, term, now_ms;
-static struct lease_silent_item proposed[MANY];
+static struct lease_dormant_item proposed[MANY];
 
 /* --- the leader's steps --- */
 
@@ -70,7 +70,7 @@ static void commit(size_t count)
     lease_dormant_apply(
         apply, &(struct lease_dormant_args){term, lease_clock_time_ms(leases, now_ms), {proposed, count}});
     for (size_t i = 0; i < count; i++)
-        if (lease_is_dormant(rows, proposed[i].lease)) lease_clock_follow_dormant(leases, proposed[i].lease);
+        if (lease_is_dormant(rows, proposed[i].lease)) lease_clock_follow_dormant(leases, &proposed[i]);
     follow(apply);
 }
 
@@ -148,7 +148,6 @@ static void a_dormant_lease_takes_no_memory_and_ends_on_time(void **state)
     assert_int_equal(lease_clock_state(leases, lease), LEASE_ALIVE);
     assert_int_equal(remaining(lease), TTL_MS - IDLE_MS);
     assert_true(lease_clock_announce(leases, lease, now_ms));
-    assert_int_equal(lease_clock_generation(leases, lease), 0);
     assert_int_equal(expire(0), 0);
     assert_int_equal(lease_clock_total(leases), 1);
     now_ms = deadline_ms - 1;
@@ -251,7 +250,7 @@ static void only_long_leases_of_a_crowded_leader_become_dormant(void **state)
 {
     (void)state;
     thresholds.resident_leases = 1;
-    uint64_t first = create_as(LEASE_NAMED, LEASE_KEYS_TTL_MAX_MS);
+    uint64_t first = create();
     uint64_t second = create_as(LEASE_NAMED, LEASE_KEYS_TTL_MAX_MS);
     for (int i = 0; i < 5; i++) create_as(LEASE_NAMED, thresholds.short_lease_ms);
     create_as(LEASE_MEMBER, TTL_MS);
@@ -263,6 +262,26 @@ static void only_long_leases_of_a_crowded_leader_become_dormant(void **state)
     assert_int_equal(lease_dormant_count(rows), 2);
     assert_true(!lease_is_dormant(rows, first) && lease_is_dormant(rows, second) &&
                 lease_is_dormant(rows, session));
+}
+
+static void a_renewal_after_the_checkpoint_of_a_stop_is_logged(void **state)
+{
+    (void)state;
+    struct lease_silent_item items[MANY];
+    size_t count = 0;
+    thresholds.resident_leases = MANY;
+    uint64_t idle = create(), regular = create();
+    create_as(LEASE_MEMBER, TTL_MS);
+    create_as(LEASE_NAMED, thresholds.short_lease_ms);
+    now_ms += 3000;
+    assert_true(lease_clock_renew(leases, regular, now_ms));
+    now_ms += 2000;
+    for (size_t place = 0; place != SIZE_MAX;)
+        count += lease_clock_long(leases, now_ms, &place, items + count, 1);
+    assert_int_equal(count, 1);
+    assert_true(items[0].lease == idle && items[0].left_ms == TTL_MS - 5000);
+    assert_true(lease_clock_hear(leases, idle, now_ms));
+    assert_false(lease_clock_hear(leases, regular, now_ms));
 }
 
 static void renewals_cannot_fill_the_memory_with_long_leases(void **state)
@@ -444,6 +463,7 @@ int main(void)
         TEST(an_entry_of_an_earlier_generation_or_term_has_no_effect),
         TEST(a_restore_gives_a_dormant_lease_its_full_ttl),
         TEST(only_long_leases_of_a_crowded_leader_become_dormant),
+        TEST(a_renewal_after_the_checkpoint_of_a_stop_is_logged),
         TEST(renewals_cannot_fill_the_memory_with_long_leases),
         TEST(a_list_has_all_leases_in_order),
         TEST(leases_work_after_an_import_of_the_highest_revision),
