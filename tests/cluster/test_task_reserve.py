@@ -66,3 +66,11 @@ def test_a_queue_that_fills_the_disk_stops_only_new_tasks(tmp_path: Path, state:
 
         until(lambda: not client.request("POST", f"{QUEUE}/purge?state={state}")[2]["more"], "the queue is purged")
         until(lambda: client.request("POST", f"{QUEUE}/tasks", {"payload": 1})[0] == 201, "enqueues resume")
+
+
+def test_the_history_does_not_stop_new_tasks(tmp_path: Path) -> None:
+    """No purge would free that space, and the history shrinks by itself when other data needs it."""
+    with one_node(tmp_path, "160m") as node, node.client() as client:
+        for _ in range(150):
+            assert client.request("PUT", "/v1/kv/only", random.randbytes(500_000))[0] < 300
+            assert client.request("POST", f"{QUEUE}/tasks", {"payload": 1})[0] == 201

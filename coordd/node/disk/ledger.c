@@ -164,11 +164,14 @@ static uint64_t available_to_quorum(const struct node *node, uint64_t used_bytes
     return quorum && count >= quorum ? sorted[quorum - 1] : UINT64_MAX;
 }
 
+/* The history counts as available, because it shrinks when other data needs its space, and no purge frees it. */
 static void measure_task_room(struct node *node, struct state_space state)
 {
     struct ledger *ledger = &node->disk.ledger;
     uint64_t used = state.file_bytes - state.free_bytes;
-    uint64_t available = available_to_quorum(node, used), reserve = reserve_bytes(ledger, used);
+    uint64_t history = lesser(node->request.history_space.history_bytes, used);
+    uint64_t available = available_to_quorum(node, used), reserve = reserve_bytes(ledger, used - history);
+    if (available != UINT64_MAX) available += history;
     ledger->lacks_task_room = available < reserve;
     ledger->task_room_bytes = available - lesser(available, reserve);
 }
