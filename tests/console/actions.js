@@ -104,6 +104,9 @@ export async function queueActions(t) {
   await act(page, "Edit settings", { lease: "2m", concurrency: "3" });
   const { config } = await t.api("GET", "queues/scratch");
   assert.deepEqual([config.lease_ms, config.concurrency, config.max_attempts], [120_000, 3, 7]);
+  await see(page, `${panel("Settings")} .facts`, /Retain dead\s*–\s*Retain max\s*–/);
+  await act(page, "Edit settings", { retain_dead: "14d", retain_max: "10000" });
+  await see(page, `${panel("Settings")} .facts`, /Retain dead\s*14d\s*Retain max\s*10,000/);
   await act(page, "Pause");
   await see(page, ".facts", "paused");
   await click(page, "Purge");

@@ -20,6 +20,7 @@ const STATES = ["ready", "claimed", "scheduled", "blocked", "done", "dead", "can
 const MINUTE = 60_000;
 const PLOTTED_MS = 15 * MINUTE;
 const BATCH = 1000;
+const UNSET_RETAIN_DEAD_MS = 14 * 24 * 60 * MINUTE;
 
 /** A queue is behind if its oldest ready task has waited this long. */
 export const BEHIND_MS = 30_000;
@@ -215,11 +216,21 @@ const workersPanel = (queueName) =>
     cursor && note(`These are the first ${PAGE_SIZE} workers.`),
   ]), tabs("workers", route().query.workers ?? "", { "": "All", working: "Working", waiting: "Waiting", gone: "Gone" }));
 
+/**
+ * The API shows numbers for these two limits even while they are not set. Below level 11, `overrides` never lists `retain_dead`.
+ * @type {(queue: Json) => Json}
+ */
+const settingsOf = ({ config, overrides = [] }) => ({
+  ...config,
+  retain_dead_ms: overrides.includes("retain_dead") || config.retain_dead_ms !== UNSET_RETAIN_DEAD_MS ? config.retain_dead_ms : null,
+  retain_max: overrides.includes("retain_max") ? config.retain_max : null,
+});
+
 /** @type {(queueName?: string, part?: string, id?: string) => Content} */
 export function queues(queueName, part, id) {
   if (!queueName) return list();
   if (part === "tasks" && id) return task(queueName, id);
-  const resource = read(at`queues/${queueName}`, { minutes: true });
+  const resource = read(at`queues/${queueName}`, { minutes: true, overrides: true });
   const details = loaded(resource, (queue) => [
     causes(queue),
     facts({
@@ -233,8 +244,8 @@ export function queues(queueName, part, id) {
     capped(workersPanel(queueName)),
     capped(tasksPanel(queue)),
     plots(queue, resource.dataTime || resource.time, queue.minutes),
-    panel("Settings", allFacts(queue.config),
-      editSettings({ operation: "queue.patch", kind: "queues", name: queueName, revision: queue.revision }, queue.config)),
+    panel("Settings", allFacts(settingsOf(queue)),
+      editSettings({ operation: "queue.patch", kind: "queues", name: queueName, revision: queue.revision }, settingsOf(queue))),
   ]);
   return [objectHeading([["Queues", "queues"]], queueName, resource.data ? actions(resource.data) : null), details];
 }
