@@ -2,11 +2,14 @@
 
 import json
 from subprocess import PIPE
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from tests.support.access import ADMIN, ask, make_token
 from tests.support.client import ended
+from tests.support.node import Node, until
 from tests.support.wrappers import enqueue, get
 
 RESULTS = [None, *([2**70 + n, "x" * 60_000] for n in range(20))]
@@ -44,6 +47,20 @@ def test_a_worker_fetches_omitted_results(node: Any, client: Any, tmp_path: Any,
         text = (tmp_path / "task").read_text()
     inputs = json.loads(text)["inputs"]
     assert [(each["result"], each["result_omitted"]) for each in inputs] == [(result, False) for result in RESULTS]
+
+
+def test_a_task_fails_if_its_worker_may_not_read_an_omitted_result(client: Any, tmp_path: Any) -> None:
+    (tmp_path / "admin").write_text(ADMIN)
+    with Node(tmp_path / "secured", "--admin-token-file", str(tmp_path / "admin")) as secured:
+        admin = SimpleNamespace(request=lambda *request: ask(secured, ADMIN, *request))
+        path = fan_in(admin)
+        environment = {"COORDD_ACCESS_TOKEN": make_token(secured, "worker", ("/queues/jobs", "use"))}
+        client("work", "jobs", "--endpoints", f"127.0.0.1:{secured.port}", "--", "touch", "ran", environment=environment)
+        until(lambda: get(admin, path)["state"] == "dead", "the task has failed")
+        assert "cannot read the result of its dependency" in get(admin, path)["error"]
+        assert not (tmp_path / "ran").exists()
+        following = enqueue(admin)
+        until(lambda: get(admin, following)["state"] == "done", "the worker continues")
 
 
 @pytest.mark.parametrize("script, truncated", [(LONG_OUTPUT, True), ("printf 'caf\\351'", False)])
