@@ -33,7 +33,9 @@ def work(client: Any, state: str) -> None:
 
 
 def use_lock(client: Any) -> None:
-    token = client.request("POST", "/v1/locks/job/acquire?ttl=1h")[2]["token"]
+    status, _, grant = client.request("POST", "/v1/locks/job/acquire?ttl=1h")
+    assert status == 201, grant
+    token = grant["token"]
     assert [client.request("POST", f"/v1/locks/job/{action}?token={token}")[0] for action in ("renew", "release")] == [200, 200]
 
 
@@ -74,3 +76,25 @@ def test_the_history_does_not_stop_new_tasks(tmp_path: Path) -> None:
         for _ in range(150):
             assert client.request("PUT", "/v1/kv/only", random.randbytes(500_000))[0] < 300
             assert client.request("POST", f"{QUEUE}/tasks", {"payload": 1})[0] == 201
+
+
+@pytest.mark.expects("storage_full")
+def test_the_results_of_a_backlog_stop_only_claims(tmp_path: Path) -> None:
+    with one_node(tmp_path, "128m") as node, node.client() as client:
+        for _ in range(25):
+            assert client.request("POST", f"{QUEUE}/tasks", [{"payload": 1}] * 100)[0] < 300
+        late, = client.request("POST", f"{QUEUE}/claim?worker=w&ttl=1h")[2]["tasks"]
+        while (response := client.request("POST", f"{QUEUE}/claim?worker=w&ttl=1h&max=10"))[0] < 300:
+            use_lock(client)
+            for task in response[2]["tasks"]:
+                path = f"{QUEUE}/tasks/{task['id']}/complete?token={task['token']}"
+                assert client.request("POST", path, {"result": text()})[0] == 200
+            if client.request("GET", QUEUE)[2]["done"] == 500:
+                until(lambda: has_problem(client, " 500 done"), "the periodic survey has seen the results")
+        assert response[0] == 507 and "more results" in response[2]["detail"]
+        report = {"done": [{"id": late["id"], "token": late["token"], "result": 1}]}
+        assert client.request("POST", f"{QUEUE}/next", report | {"claim": {"worker": "w"}})[0] == 507
+        assert client.request("POST", f"{QUEUE}/next", report)[0] == 200
+        use_lock(client)
+        until(lambda: not client.request("POST", f"{QUEUE}/purge?state=done")[2]["more"], "the results are purged")
+        until(lambda: client.request("POST", f"{QUEUE}/claim?worker=w")[0] < 300, "claims resume")

@@ -15,6 +15,9 @@ enum {
     SPARE_BYTES = 5 * RAFTLOG_SEGMENT_BYTES / 2,
     /* The minimum history, and the reserve that it must leave. */
     SCARCE_BYTES = EVENT_BYTES_KEPT + 6 * RAFTLOG_SEGMENT_BYTES,
+    GRANT_RESERVE_BYTES = 5 * RAFTLOG_SEGMENT_BYTES,
+    /* Fewer results never stop the workers, because deleting them would free too little. */
+    RESULT_BYTES_FEW = 2 * RAFTLOG_SEGMENT_BYTES,
     LOW_BYTES_MAX = 1024 * 1024 * 1024,
     LOW_SHARE = 5, /* A smaller volume is low when this fraction is left. */
     VOLUME_CHECK_MS = 1000,
@@ -173,6 +176,8 @@ static void measure_task_room(struct node *node, struct state_space state)
     uint64_t available = available_to_quorum(node, used), reserve = reserve_bytes(ledger, used - history);
     if (available != UINT64_MAX) available += history;
     ledger->lacks_task_room = available < reserve;
+    ledger->lacks_result_room = available < lesser(reserve, GRANT_RESERVE_BYTES) &&
+                                node->cluster.health.survey.finished.result_bytes > RESULT_BYTES_FEW;
     ledger->task_room_bytes = available - lesser(available, reserve);
 }
 

@@ -35,6 +35,7 @@ struct ledger {
     uint64_t free_bytes;            /* The free space of the volume. */
     uint64_t low_bytes, low_due_ms; /* The threshold of SPACE_LOW, and when to compute it again. */
     bool lacks_task_room;           /* New tasks would use the reserve for grants and results. */
+    bool lacks_result_room;         /* Results have used up that reserve, except for the part for grants. */
     uint64_t task_room_bytes;       /* The space that a quorum has above that reserve. */
     struct reservation reservations[SPACE_USES];
 };

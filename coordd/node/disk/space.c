@@ -1,5 +1,6 @@
 #include "coordd/node/disk/space.h"
 
+#include "coord/codec/record_field.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space_recovery.h"
 #include "storage/log/raftlog.h"
@@ -57,12 +58,28 @@ static bool adds_work(const struct operation *operation, const void *args)
            !has_operation(operation, args, "queue.complete");
 }
 
+/* A `queue.next` without a claim only reports tasks. */
+static bool claims_tasks(const struct operation *operation, const void *args)
+{
+    const struct operation_item *part;
+    if (operation->flags & OPERATION_STARTS_WORK) {
+        const struct field *claim = record_field(operation->args, SLICE("claim"));
+        return !claim || pointer_at(claim, args);
+    }
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+        if (claims_tasks(part->operation, part->args)) return true;
+    return false;
+}
+
 /* Workers may finish their tasks in a full store, although results and dead-letter copies need space. A node
- * survives the end of its disk but not the end of its map, so it stops dispatching tasks before that. */
+ * therefore stops dispatching tasks before the end of its map, and before the results of a backlog fill its disk. */
 static const char *shortage(const struct node *node, const struct operation *operation, const void *args)
 {
     const struct ledger *ledger = &node->disk.ledger;
     if (ledger->map_critical && has_flag(operation, args, OPERATION_STARTS_WORK)) return map_detail;
+    if (ledger->lacks_result_room && claims_tasks(operation, args))
+        return "the disk has no space for more results; purge done tasks, lower retain_done, or enlarge the "
+               "disks";
     if (space_is_exhausted(node) && is_client_request(operation, args))
         return "the disk is too full even to store deletes; enlarge it, or remove other files from it";
     if (!space_is_needed(operation, args)) return NULL;

@@ -70,6 +70,7 @@ static struct slice cause_of_backlog(struct queue *queue)
 static void note_size(struct survey_pass *pass, const struct queue *queue)
 {
     pass->task_bytes += queue->row.bytes;
+    pass->result_bytes += queue->row.result_bytes;
     if (queue->row.bytes <= pass->largest_queue.bytes) return;
     pass->largest_queue.name = arena_copy(&pass->texts, queue->name);
     pass->largest_queue.bytes = queue->row.bytes;

@@ -20,7 +20,7 @@ struct survey_pass {
     uint64_t counts[FINDING_CODES];
     uint64_t
         oldest_ready_ms; /* The longest wait in a queue that is neither paused nor a dead-letter queue. */
-    uint64_t dead_tasks, task_bytes;
+    uint64_t dead_tasks, task_bytes, result_bytes;
     struct {
         struct slice name;
         uint64_t bytes, done, dead, live;
