@@ -15,6 +15,9 @@ enum {
     SPARE_BYTES = 5 * RAFTLOG_SEGMENT_BYTES / 2,
     /* The minimum history, and the reserve that it must leave. */
     SCARCE_BYTES = EVENT_BYTES_KEPT + 6 * RAFTLOG_SEGMENT_BYTES,
+    GRANT_RESERVE_BYTES = 5 * RAFTLOG_SEGMENT_BYTES,
+    /* Fewer results never stop the workers, because deleting them would free too little. */
+    RESULT_BYTES_FEW = 2 * RAFTLOG_SEGMENT_BYTES,
     LOW_BYTES_MAX = 1024 * 1024 * 1024,
     LOW_SHARE = 5, /* A smaller volume is low when this fraction is left. */
     VOLUME_CHECK_MS = 1000,
@@ -164,12 +167,17 @@ static uint64_t available_to_quorum(const struct node *node, uint64_t used_bytes
     return quorum && count >= quorum ? sorted[quorum - 1] : UINT64_MAX;
 }
 
+/* The history counts as available, because it shrinks when other data needs its space, and no purge frees it. */
 static void measure_task_room(struct node *node, struct state_space state)
 {
     struct ledger *ledger = &node->disk.ledger;
     uint64_t used = state.file_bytes - state.free_bytes;
-    uint64_t available = available_to_quorum(node, used), reserve = reserve_bytes(ledger, used);
+    uint64_t history = lesser(node->request.history_space.history_bytes, used);
+    uint64_t available = available_to_quorum(node, used), reserve = reserve_bytes(ledger, used - history);
+    if (available != UINT64_MAX) available += history;
     ledger->lacks_task_room = available < reserve;
+    ledger->lacks_result_room = available < lesser(reserve, GRANT_RESERVE_BYTES) &&
+                                node->cluster.health.survey.finished.result_bytes > RESULT_BYTES_FEW;
     ledger->task_room_bytes = available - lesser(available, reserve);
 }
 
