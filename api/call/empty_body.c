@@ -5,6 +5,8 @@
 #include "coord/codec/record_field.h"
 
 #define JOIN_WARNING "the request had no settings, so the member has lost its address and other details"
+#define RESET_WARNING "the request had no settings or rules, so any earlier ones were reset"
+#define TASK_WARNING "the body was empty, so the task has no payload; if that is intended, send {}"
 
 static bool is_join(const struct operation *operation)
 {
@@ -47,15 +49,36 @@ static bool asks_for_defaults(const struct argument *argument, struct slice obje
     return true;
 }
 
+static bool is_empty_task(const struct operation *operation, const struct argument *argument,
+                          struct slice body)
+{
+    return !is_join(operation) && !body.size && record_flagged(operation->args, FIELD_CONTENT) &&
+           !gives_content(argument);
+}
+
+static bool is_empty_put(const struct operation *operation, const struct argument *argument,
+                         struct slice body)
+{
+    return !is_join(operation) && operation->shown && strcmp(operation->method, "PUT") == 0 &&
+           !gives_settings(argument) && !asks_for_defaults(argument, body);
+}
+
+void empty_body_warn(struct call *call, const struct argument *argument)
+{
+    struct slice *warning = &call->response.warning;
+    if (is_empty_task(call->request.operation, argument, SLICE("")))
+        *warning = warning_join(&call->arena, SLICE(TASK_WARNING), *warning);
+    if (is_empty_put(call->request.operation, argument, SLICE("")))
+        *warning = warning_join(&call->arena, SLICE(RESET_WARNING), *warning);
+}
+
 void empty_body_check(const struct operation *operation, struct argument *argument, struct slice body)
 {
-    if (is_join(operation)) return;
     body = json_trim(utf8_skip_bom(body));
-    if (!body.size && record_flagged(operation->args, FIELD_CONTENT) && !gives_content(argument))
+    if (is_empty_task(operation, argument, body))
         argument_doubt(argument, DOUBT_OMISSION, "body", NULL,
                        SLICE("is empty; for a task without a payload, send {}"));
-    if (!operation->shown || strcmp(operation->method, "PUT") != 0) return;
-    if (gives_settings(argument) || asks_for_defaults(argument, body)) return;
+    if (!is_empty_put(operation, argument, body)) return;
     argument_doubt(
         argument, DOUBT_OMISSION, argument->skipped ? "op" : "body", NULL,
         SLICE("has no settings or rules, so it would reset the stored ones; if you mean that, send {} "
@@ -99,5 +122,7 @@ static struct slice without(struct slice warnings, struct slice first)
 struct slice call_warning(const struct call *call)
 {
     struct slice warning = call->response.warning;
-    return !warning.size || has_replaced(call) ? warning : without(warning, SLICE(JOIN_WARNING));
+    if (call->response.outcome != OUTCOME_CREATED) warning = without(warning, SLICE(TASK_WARNING));
+    if (!warning.size || has_replaced(call)) return warning;
+    return without(without(warning, SLICE(JOIN_WARNING)), SLICE(RESET_WARNING));
 }

@@ -170,9 +170,11 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
     call->request.since_time_ms = options.since_time_ms;
     call->request.wait_ms = options.wait_ms;
     if (!argument_done(&argument)) return false;
-    if (!is_bare_library_call(req, head)) empty_body_check(operation, &argument, slice_of_iovec(req->entity));
+    bool is_bare = is_bare_library_call(req, head);
+    if (!is_bare) empty_body_check(operation, &argument, slice_of_iovec(req->entity));
     call->request.doubts = problem->doubts;
     call->response.warning = problem->warning;
+    if (is_bare) empty_body_warn(call, &argument);
     empty_join_warn(call, &argument);
     return argument_settle(problem);
 }

@@ -223,6 +223,15 @@ def test_a_library_may_send_no_body_for_a_call_without_arguments(client, name, a
                         for method, rest in (("PUT", ""), ("POST", "/tasks"))]
 
 
+def test_a_library_is_told_what_its_empty_body_did(client, name):
+    def warning(method, rest, key):
+        return client.request(method, f"/v1/queues/{name}{rest}", b"", {"Idempotency-Key": name + key})[2].get("warning", "")
+
+    assert not warning("PUT", "", "created") and not warning("PUT", "?rate=5", "set")
+    assert "were reset" in warning("PUT", "", "reset")
+    assert "no payload" in warning("POST", "/tasks", "task")
+
+
 def test_only_a_library_may_batch_a_put_without_a_value(client, name):
     put = {"op": "kv.put", "key": name}
     requests = [put, put | {"idempotency_key": name}, put | {"ignore_value": True}]
