@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 from collections.abc import Iterator
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,7 @@ import pytest
 
 from tests.clients.relay import PASS, Relay, Request
 from tests.support.access import ADMIN, ask, make_token
-from tests.support.node import Node, binary
+from tests.support.node import Node, binary, until
 
 OWNER = ("--owner", "shop")
 FILE = """\
@@ -100,6 +101,21 @@ def test_an_export_reproduces_the_settings(site: Site, tmp_path: Path) -> None:
     with other.node:
         other.apply(exported)
         assert other.export() == exported and other.apply(FILE, "--diff") == ""
+
+
+def test_an_export_omits_what_an_empty_cluster_would_reject(site: Site, tmp_path: Path) -> None:
+    site.call("PUT", "queues/q", {"rate": 5, "rate_burst": 5, "max_attempts": 7})
+    site.call("PATCH", "queues/q", {"rate": 0})
+    site.call("PUT", "schedules/ended", {"queue": "q", "every": "1s"})
+    end = datetime.fromisoformat(site.call("GET", "schedules/ended")["next"]) + timedelta(seconds=1)
+    site.call("PATCH", "schedules/ended", {"end": end.isoformat()})
+    until(lambda: not site.call("GET", "schedules/ended")["next"] and datetime.now(end.tzinfo) > end, "the schedule has ended")
+    code, exported, messages = site.run("export", "--settings")
+    assert code == 0 and json.loads(exported)["queues"] == {"q": {"max_attempts": 7}}
+    assert "omits rate_burst of the queue q" in messages and "omits the schedule ended" in messages
+    other = Site(tmp_path / "other")
+    with other.node:
+        other.apply(exported)
 
 
 def test_a_diff_names_each_changed_setting(site: Site) -> None:
@@ -260,14 +276,14 @@ def test_an_owner_does_not_overwrite_a_concurrent_change(site: Site, path: str, 
 def test_an_owner_resets_only_the_settings_that_it_applied(site: Site) -> None:
     bare = "queues: {shop-mail: {%s}}\ngroups: {shop-web: {%s}}\npolicies: {shop-read: {}}\n" \
            "schedules: {shop-nightly: {queue: shop-reports, every: 1h}}"
-    site.apply(FILE.replace("    time_zone: europe/berlin\n", ""))
+    site.apply(FILE)
     expected = json.loads(site.export())
     assert "keeps its backoff" in site.apply(bare % ("max_attempts: 7", "panic: 9"), *OWNER)
     site.apply(bare % ("max_attempts: 7, dedup: off", "panic: 9"), *OWNER)
     site.apply(bare % ("", ""), *OWNER)
     site.apply(bare % ("", ""), *OWNER, "--diff")
     queue, schedule = expected["queues"]["shop-mail"], expected["schedules"]["shop-nightly"]
-    del queue["max_attempts"], queue["dedup"], schedule["cron"], expected["groups"]["shop-web"]["panic"]
+    del queue["max_attempts"], queue["dedup"], schedule["cron"], schedule["time_zone"], expected["groups"]["shop-web"]["panic"]
     schedule["every"] = "1h"
     assert json.loads(site.export()) == expected
 

@@ -1,5 +1,6 @@
 #include "coordd/cli/settings/merge.h"
 
+#include "coord/codec/needs.h"
 #include "coord/codec/record_field.h"
 #include "coordd/cli/settings/values.h"
 
@@ -33,9 +34,10 @@ struct slice merge_owned_settings(const struct declaration *declaration)
 }
 
 /* Returns the value for a setting that the file omits, or an empty slice if the PUT should omit it too. */
-static struct slice omitted_value(struct arena *arena, const struct field *field, struct slice owned,
+static struct slice omitted_value(const struct setting *put, const struct field *field, struct slice owned,
                                   struct slice view)
 {
+    struct arena *arena = put->arena;
     bool is_owned = value_is_listed(arena, field, owned);
     /* A PUT keeps the state of a queue, and an operator's pause of a schedule. */
     if (field->choices == false_or_true && is_state(field))
@@ -44,6 +46,10 @@ static struct slice omitted_value(struct arena *arena, const struct field *field
         return (struct slice){0};
     /* The file specifies one of these two, which replaces the other. */
     if (strcmp(field->name, "cron") == 0 || strcmp(field->name, "every") == 0) return (struct slice){0};
+    /* An interval also replaces the pattern's time zone. */
+    if (field->type == FIELD_ZONE && needs_unmet(put->record, field, put->data, arena).size &&
+        !view_has(arena, view, "every_ms"))
+        return (struct slice){0};
     struct slice value = value_in_view(arena, field, view);
     if (value_is_override(arena, field, view)) return value;
     bool is_derived = field->type == FIELD_CHOICE && !field->initial;
@@ -64,7 +70,7 @@ struct slice merge_body(enum section section, const struct declaration *declarat
         if (!value_is_setting(field) || declaration_sets(declaration, field) ||
             json_member(body, field->name, arena).size)
             continue;
-        struct slice value = omitted_value(arena, field, owned, view);
+        struct slice value = omitted_value(&declaration->put, field, owned, view);
         if (!value.size) continue;
         buffer_printf(&fields, ",\"%s\":", field->name);
         if (field->type == FIELD_DURATION)

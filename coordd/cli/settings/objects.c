@@ -1,10 +1,14 @@
 #include "coordd/cli/settings/objects.h"
 
+#include "api/call/body.h"
 #include "base/json_read.h"
 #include "coord/access/etcd_users.h"
+#include "coord/codec/needs.h"
+#include "coord/primitive/schedule/schedule.h"
 #include "coordd/cli/settings/values.h"
 
 #include <jansson.h>
+#include <time.h>
 
 const struct section_names section_names[SECTIONS] = {{"quotas", "quota"},
                                                       {"queues", "queue"},
@@ -78,13 +82,15 @@ bool objects_list(struct objects *objects, enum section section, const char *pre
     return listed;
 }
 
-struct slice objects_body(struct arena *arena, enum section section, struct slice view)
+/* `omitted` has one bit for each position in the table of arguments. */
+static struct slice body_without(struct arena *arena, enum section section, struct slice view,
+                                 uint64_t omitted)
 {
     const struct record *record = section_operation(section, "put")->args;
     struct buffer out = {0};
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
-        if (!value_is_setting(field)) continue;
+        if (!value_is_setting(field) || (omitted >> i & 1)) continue;
         struct slice value = value_in_view(arena, field, view);
         if (slice_equal(value, value_default(arena, field)) && !(field->flags & FIELD_REQUIRED) &&
             !value_is_override(arena, field, view))
@@ -98,11 +104,58 @@ struct slice objects_body(struct arena *arena, enum section section, struct slic
     return body;
 }
 
+struct slice objects_body(struct arena *arena, enum section section, struct slice view)
+{
+    return body_without(arena, section, view, 0);
+}
+
+/* Returns NULL if this version cannot parse the settings. */
+static const void *args_of(struct arena *arena, enum section section, struct slice name, struct slice view)
+{
+    const struct operation *put = section_operation(section, "put");
+    struct problem problem = {0};
+    struct argument argument = {
+        .setting = {.record = put->args, .data = arena_alloc(arena, put->args->size), .arena = arena},
+        .problem = &problem,
+        .shown = put->shown};
+    bool is_valid = argument_text(&argument, &put->args->fields[0], name) &&
+                    body_parse(objects_body(arena, section, view), &argument) && argument_done(&argument);
+    return is_valid ? argument.setting.data : NULL;
+}
+
+/* Another cluster would reject a schedule that can no longer run. With `start`, its first run is in the past too. */
+static bool reports_ended(struct objects *objects, const struct schedule_config *config, struct slice view)
+{
+    if (!config || config->start_ms || !config->end_ms || config->end_ms / 1000 > (uint64_t)time(NULL) ||
+        !slice_is(json_member(view, "next", objects->arena), "null"))
+        return false;
+    cli_message(objects->args, "the export omits the schedule %.*s, which has ended",
+                SLICE_ARGS(config->schedule));
+    return true;
+}
+
+/* Returns the positions of the settings that another cluster would reject. */
+static uint64_t report_ineffective(struct objects *objects, enum section section, struct slice name,
+                                   const void *args)
+{
+    const struct record *record = section_operation(section, "put")->args;
+    uint64_t positions = 0;
+    for (size_t i = 0; args && i < record->field_count; i++) {
+        const struct field *field = &record->fields[i];
+        if (!field->needs || !needs_complaint(record, field, args, objects->arena).size) continue;
+        cli_message(objects->args, "the export omits %s of the %s %.*s, because it has no effect",
+                    field->name, section_names[section].singular, SLICE_ARGS(name));
+        positions |= (uint64_t)1 << i;
+    }
+    return positions;
+}
+
 static void export_object(struct objects *objects, enum section section, struct slice name, struct slice view,
-                          struct buffer *out)
+                          const void *args, struct buffer *out)
 {
     static const char *const states[] = {"paused", "draining"};
-    struct slice body = objects_body(objects->arena, section, view);
+    struct slice body =
+        body_without(objects->arena, section, view, report_ineffective(objects, section, name, args));
     json_escape_controls(
         json_member(view, section_operation(section, "put")->args->fields[0].name, objects->arena), out);
     buffer_printf(out, ": %.*s", SLICE_ARGS(body));
@@ -130,8 +183,10 @@ bool objects_export(struct objects *objects, const char *prefix, struct buffer *
             struct slice name = ((const struct slice *)names.items)[i], view;
             if (!objects_get(objects, section, name, &view)) return false;
             if (!view.size) continue;
+            const void *args = args_of(objects->arena, section, name, view);
+            if (section == SECTION_SCHEDULES && reports_ended(objects, args, view)) continue;
             buffer_add_text(out, count++ ? ",\n    " : "\n    ");
-            export_object(objects, section, name, view, out);
+            export_object(objects, section, name, view, args, out);
         }
         buffer_add_text(out, count ? "\n  }" : "}");
     }
