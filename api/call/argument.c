@@ -238,23 +238,15 @@ static void doubt_omission(struct argument *argument)
                                              : SLICE("is missing or null; for an empty value, send \"\""));
 }
 
-/* A program may compute a list, such as a task's dependencies, so its options stay valid if it is empty. */
-static bool has_list(const struct record *record, uint64_t positions)
-{
-    for (size_t i = 0; i < record->field_count; i++)
-        if ((positions >> i & 1) && record->fields[i].type == FIELD_TEXTS) return true;
-    return false;
-}
-
 static void doubt_needs(struct argument *argument, const struct field *field, bool is_given)
 {
     const struct setting *setting = &argument->setting;
     bool is_partial = record_changes(setting->record);
     if (!is_given && !is_partial) return;
-    uint64_t companions = needs_companions(setting->record, field) & setting->given;
     if (is_partial) {
+        uint64_t companions = needs_companions(setting->record, field) & setting->given;
         if (is_given || companions) argument_doubt(argument, DOUBT_NEEDS, field->name, field, SLICE(""));
-    } else if (!has_list(setting->record, companions)) {
+    } else {
         struct slice what = needs_complaint(setting->record, field, setting->data, setting->arena);
         if (what.size) argument_doubt(argument, DOUBT_NEEDS, field->name, field, what);
     }

@@ -71,7 +71,6 @@ def test_a_schedule_that_has_ended_can_be_declared(client: Any, name: str) -> No
 
 
 @pytest.mark.parametrize("operation, field", [
-    ({"op": "queue.enqueue", "queue": "q", "on_dep_fail": "run"}, "on_dep_fail"),
     ({"op": "queue.redrive", "queue": "q", "id": "1", "group": "g"}, "group"),
     ({"op": "queue.cancel", "queue": "q", "id": "1", "if_unclaimed": True, "grace": "1m"}, "grace"),
     ({"op": "queue.put", "queue": "new", "rate_burst": 5}, "rate_burst"),
@@ -89,4 +88,6 @@ def test_an_action_is_not_compared_with_the_current_settings(client: Any, name: 
 
 
 def test_a_computed_list_of_dependencies_may_be_empty(client: Any, name: str) -> None:
-    assert client.request("POST", f"/v1/queues/{name}/tasks", {"after": [], "on_dep_fail": "run"})[0] == 201
+    """Go's library omits a nil slice."""
+    for task in {"after": [], "on_dep_fail": "run"}, {"on_dep_fail": "run"}:
+        assert client.request("POST", f"/v1/queues/{name}/tasks", task)[0] == 201

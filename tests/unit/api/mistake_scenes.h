@@ -194,6 +194,8 @@ static const char *const zero_means_none =
 static const char *const unobserved =
     /* The node does the waiting, or the request needs a header. */
     "wait:wait group.wait:wait journal.list:wait barrier.leave:wait separable "
+    /* It applies to each item of a list, which a program may compute, and which Go omits if it is nil. */
+    "on_dep_fail "
     /* Only the leader's heartbeats and picks use these. */
     "guard guard_max rise fall panic eject detector weight resume "
     /* These need a live former holder, a JWT, journal entries, a large history or several claims. */
