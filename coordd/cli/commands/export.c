@@ -1,7 +1,7 @@
 /* coordd export: prints the keys of a prefix in the format of key_file.h, or a file for coordd apply. */
 #include "coordd/cli/commands/key_file.h"
 #include "coordd/cli/commands/key_pages.h"
-#include "coordd/cli/settings/objects.h"
+#include "coordd/cli/settings/exported.h"
 #include "coordd/cli/table.h"
 #include "coordd/commands.h"
 
@@ -70,7 +70,7 @@ static int export_settings(struct cli_args *args)
     struct buffer file = {0};
     int code = EXIT_DONE;
     if (!objects.client) return EXIT_NO_RESPONSE;
-    if (!objects_export(&objects, args->operands[0] ? args->operands[0] : "", &file)) {
+    if (!exported_write(&objects, args->operands[0] ? args->operands[0] : "", &file)) {
         code = cli_failed(args, &objects.response);
     } else if (fwrite(file.data, 1, file.size, stdout) != file.size || fflush(stdout)) {
         cli_message(args, "cannot write to standard output: %s; the export is incomplete", strerror(errno));

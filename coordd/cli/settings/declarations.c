@@ -38,6 +38,26 @@ static bool check_unambiguous(const struct document *document, const struct reco
         SLICE_ARGS(json_unquote(entry->ambiguous->json, document->arena)));
 }
 
+static bool parse_put(struct argument *argument, struct problem *problem, struct arena *arena,
+                      const struct operation *put, struct slice name, struct slice body)
+{
+    *argument = (struct argument){
+        .setting = {.record = put->args, .data = arena_alloc(arena, put->args->size), .arena = arena},
+        .problem = problem,
+        .shown = put->shown};
+    return argument_text(argument, &put->args->fields[0], name) && body_parse(body, argument) &&
+           argument_done(argument);
+}
+
+const void *declaration_args(struct arena *arena, enum section section, struct slice name, struct slice body)
+{
+    struct problem problem = {0};
+    struct argument argument;
+    return parse_put(&argument, &problem, arena, section_operation(section, "put"), name, body)
+               ? argument.setting.data
+               : NULL;
+}
+
 bool declaration_parse(enum section section, struct declaration *declaration, bool prints_warning)
 {
     const struct document *document = declaration->document;
@@ -57,13 +77,8 @@ bool declaration_parse(enum section section, struct declaration *declaration, bo
             return document_report(document, entry->line, "if_match is not a setting; remove it");
     }
     struct problem problem = {0};
-    struct argument argument = {.setting = {.record = put->args,
-                                            .data = arena_alloc(document->arena, put->args->size),
-                                            .arena = document->arena},
-                                .problem = &problem,
-                                .shown = put->shown};
-    if (!argument_text(&argument, &put->args->fields[0], source->key) ||
-        !body_parse(source->json, &argument) || !argument_done(&argument))
+    struct argument argument;
+    if (!parse_put(&argument, &problem, document->arena, put, source->key, source->json))
         return document_report(document, line_of(source, problem.field), "%.*s: %.*s", SLICE_ARGS(label),
                                SLICE_ARGS(problem.detail));
     if (problem.warning.size && prints_warning)

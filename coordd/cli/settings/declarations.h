@@ -27,6 +27,8 @@ void declarations_free(struct declarations *declarations);
 bool declaration_sets(const struct declaration *declaration, const struct field *field);
 /* Parses `source` into `put`, or prints an error and returns false. */
 bool declaration_parse(enum section section, struct declaration *declaration, bool prints_warning);
+/* Returns the parsed arguments of a PUT, or NULL if they are invalid. It prints nothing. */
+const void *declaration_args(struct arena *arena, enum section section, struct slice name, struct slice body);
 /* Returns the queue to which the object sends tasks on its creator's behalf, or an empty slice. */
 struct slice declaration_target(enum section section, const struct declaration *declaration);
 

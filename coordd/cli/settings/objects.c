@@ -1,14 +1,10 @@
 #include "coordd/cli/settings/objects.h"
 
-#include "api/call/body.h"
 #include "base/json_read.h"
 #include "coord/access/etcd_users.h"
-#include "coord/codec/needs.h"
-#include "coord/primitive/schedule/schedule.h"
 #include "coordd/cli/settings/values.h"
 
 #include <jansson.h>
-#include <time.h>
 
 const struct section_names section_names[SECTIONS] = {{"quotas", "quota"},
                                                       {"queues", "queue"},
@@ -82,9 +78,7 @@ bool objects_list(struct objects *objects, enum section section, const char *pre
     return listed;
 }
 
-/* `omitted` has one bit for each position in the table of arguments. */
-static struct slice body_without(struct arena *arena, enum section section, struct slice view,
-                                 uint64_t omitted)
+struct slice objects_body(struct arena *arena, enum section section, struct slice view, uint64_t omitted)
 {
     const struct record *record = section_operation(section, "put")->args;
     struct buffer out = {0};
@@ -102,94 +96,4 @@ static struct slice body_without(struct arena *arena, enum section section, stru
     struct slice body = arena_copy(arena, buffer_slice(&out));
     buffer_free(&out);
     return body;
-}
-
-struct slice objects_body(struct arena *arena, enum section section, struct slice view)
-{
-    return body_without(arena, section, view, 0);
-}
-
-/* Returns NULL if this version cannot parse the settings. */
-static const void *args_of(struct arena *arena, enum section section, struct slice name, struct slice view)
-{
-    const struct operation *put = section_operation(section, "put");
-    struct problem problem = {0};
-    struct argument argument = {
-        .setting = {.record = put->args, .data = arena_alloc(arena, put->args->size), .arena = arena},
-        .problem = &problem,
-        .shown = put->shown};
-    bool is_valid = argument_text(&argument, &put->args->fields[0], name) &&
-                    body_parse(objects_body(arena, section, view), &argument) && argument_done(&argument);
-    return is_valid ? argument.setting.data : NULL;
-}
-
-/* Another cluster would reject a schedule that can no longer run. With `start`, its first run is in the past too. */
-static bool reports_ended(struct objects *objects, const struct schedule_config *config, struct slice view)
-{
-    if (!config || config->start_ms || !config->end_ms || config->end_ms / 1000 > (uint64_t)time(NULL) ||
-        !slice_is(json_member(view, "next", objects->arena), "null"))
-        return false;
-    cli_message(objects->args, "the export omits the schedule %.*s, which has ended",
-                SLICE_ARGS(config->schedule));
-    return true;
-}
-
-/* Returns the positions of the settings that another cluster would reject. */
-static uint64_t report_ineffective(struct objects *objects, enum section section, struct slice name,
-                                   const void *args)
-{
-    const struct record *record = section_operation(section, "put")->args;
-    uint64_t positions = 0;
-    for (size_t i = 0; args && i < record->field_count; i++) {
-        const struct field *field = &record->fields[i];
-        if (!field->needs || !needs_complaint(record, field, args, objects->arena).size) continue;
-        cli_message(objects->args, "the export omits %s of the %s %.*s, because it has no effect",
-                    field->name, section_names[section].singular, SLICE_ARGS(name));
-        positions |= (uint64_t)1 << i;
-    }
-    return positions;
-}
-
-static void export_object(struct objects *objects, enum section section, struct slice name, struct slice view,
-                          const void *args, struct buffer *out)
-{
-    static const char *const states[] = {"paused", "draining"};
-    struct slice body =
-        body_without(objects->arena, section, view, report_ineffective(objects, section, name, args));
-    json_escape_controls(
-        json_member(view, section_operation(section, "put")->args->fields[0].name, objects->arena), out);
-    buffer_printf(out, ": %.*s", SLICE_ARGS(body));
-    for (size_t i = 0; i < sizeof states / sizeof *states; i++)
-        if (json_member(body, states[i], objects->arena).size)
-            cli_message(objects->args,
-                        "the %s %.*s is %s; remove that line unless every apply should restore this state",
-                        section_names[section].singular, SLICE_ARGS(name), states[i]);
-}
-
-bool objects_export(struct objects *objects, const char *prefix, struct buffer *out)
-{
-    size_t sections = 0, denied = 0;
-    for (enum section section = 0; section < SECTIONS; section++) {
-        struct list names;
-        if (!objects_list(objects, section, prefix, &names)) {
-            if (objects->response.status != 403 || ++denied == SECTIONS) return false;
-            cli_message(objects->args, "the export omits the %s, which you may not read",
-                        section_names[section].plural);
-            continue;
-        }
-        size_t count = 0;
-        buffer_printf(out, "%s\n  \"%s\": {", sections++ ? "," : "{", section_names[section].plural);
-        for (size_t i = 0; i < names.count; i++) {
-            struct slice name = ((const struct slice *)names.items)[i], view;
-            if (!objects_get(objects, section, name, &view)) return false;
-            if (!view.size) continue;
-            const void *args = args_of(objects->arena, section, name, view);
-            if (section == SECTION_SCHEDULES && reports_ended(objects, args, view)) continue;
-            buffer_add_text(out, count++ ? ",\n    " : "\n    ");
-            export_object(objects, section, name, view, args, out);
-        }
-        buffer_add_text(out, count ? "\n  }" : "}");
-    }
-    buffer_add_text(out, "\n}\n");
-    return true;
 }

@@ -36,10 +36,9 @@ bool objects_fetch(struct objects *objects, struct buffer *target);
 bool objects_get(struct objects *objects, enum section section, struct slice name, struct slice *view);
 /* Lists the names (struct slice) with this prefix, except for etcd roles, which only the etcd API can change. */
 bool objects_list(struct objects *objects, enum section section, const char *prefix, struct list *names);
-/* Appends a file that declares all objects whose names have this prefix, without what has no effect. */
-bool objects_export(struct objects *objects, const char *prefix, struct buffer *out);
 
-/* Returns the body of a PUT that reproduces the view, without default values. */
-struct slice objects_body(struct arena *arena, enum section section, struct slice view);
+/* Returns the body of a PUT that reproduces the view, without default values. `omitted` has one bit for each
+ * position in the table of arguments. */
+struct slice objects_body(struct arena *arena, enum section section, struct slice view, uint64_t omitted);
 
 #endif

@@ -264,7 +264,7 @@ static bool prune_object(struct plan *plan, struct objects *objects, enum sectio
     if (!objects_get(objects, section, name, &view)) return false;
     if (!view.size && !plan->owner) return true;
     step.record_only = !view.size;
-    if (view.size) step.body = objects_body(objects->arena, section, view);
+    if (view.size) step.body = objects_body(objects->arena, section, view, 0);
     plan->schedules_deleted += section == SECTION_SCHEDULES && view.size;
     struct buffer report = {0};
     const char *why = view.size ? protection(objects->arena, section, view) : NULL;
