@@ -98,13 +98,13 @@ bool objects_list(struct objects *objects, enum section section, const char *pre
     return listed;
 }
 
-struct slice objects_body(struct arena *arena, enum section section, struct slice view)
+struct slice objects_body(struct arena *arena, enum section section, struct slice view, uint64_t omitted)
 {
     const struct record *record = section_operation(section, "put")->args;
     struct buffer out = {0};
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
-        if (!value_is_setting(field)) continue;
+        if (!value_is_setting(field) || (omitted >> i & 1)) continue;
         struct slice value = value_in_view(arena, field, view);
         if (slice_equal(value, value_default(arena, field)) && !(field->flags & FIELD_REQUIRED) &&
             !value_is_override(arena, field, view))
@@ -116,47 +116,4 @@ struct slice objects_body(struct arena *arena, enum section section, struct slic
     struct slice body = arena_copy(arena, buffer_slice(&out));
     buffer_free(&out);
     return body;
-}
-
-static void export_object(struct objects *objects, enum section section, struct slice name, struct slice view,
-                          struct buffer *out)
-{
-    static const char *const states[] = {"paused", "draining"};
-    struct slice body = objects_body(objects->arena, section, view);
-    json_escape_controls(
-        json_member(view, section_operation(section, "put")->args->fields[0].name, objects->arena), out);
-    buffer_printf(out, ": %.*s", SLICE_ARGS(body));
-    for (size_t i = 0; i < sizeof states / sizeof *states; i++)
-        if (json_member(body, states[i], objects->arena).size)
-            cli_message(objects->args,
-                        "the %s %.*s is %s; remove that line unless every apply should restore this state",
-                        section_names[section].singular, SLICE_ARGS(name), states[i]);
-}
-
-bool objects_export(struct objects *objects, const char *prefix, struct buffer *out)
-{
-    size_t sections = 0, denied = 0;
-    for (enum section section = 0; section < SECTIONS; section++) {
-        struct list names;
-        if (!objects_list(objects, section, prefix, &names)) {
-            if (objects->response.status != 403 || ++denied == SECTIONS) return false;
-            cli_message(objects->args, "the export omits the %s, which you may not read",
-                        section_names[section].plural);
-            continue;
-        }
-        size_t count = 0;
-        buffer_printf(out, "%s\n  \"%s\": {", sections++ ? "," : "{", section_names[section].plural);
-        const struct slice *name = names.items;
-        for (size_t i = 0; i < names.count; i++) objects_request(objects, section, name[i]);
-        for (size_t i = 0; i < names.count; i++) {
-            struct slice view;
-            if (!objects_take(objects, &view)) return false;
-            if (!view.size) continue;
-            buffer_add_text(out, count++ ? ",\n    " : "\n    ");
-            export_object(objects, section, name[i], view, out);
-        }
-        buffer_add_text(out, count ? "\n  }" : "}");
-    }
-    buffer_add_text(out, "\n}\n");
-    return true;
 }

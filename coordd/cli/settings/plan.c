@@ -256,7 +256,7 @@ static void prune(struct plan *plan, struct objects *objects, struct plan_step s
     enum section section = step.section;
     if (!view.size && !plan->owner) return;
     step.record_only = !view.size;
-    if (view.size) step.body = objects_body(objects->arena, section, view);
+    if (view.size) step.body = objects_body(objects->arena, section, view, 0);
     plan->schedules_deleted += section == SECTION_SCHEDULES && view.size;
     struct buffer report = {0};
     const char *why = view.size ? protection(objects->arena, section, view) : NULL;
