@@ -28,6 +28,15 @@ FAULTS = {
     "crash after sending": "after_task_publish.connect(lambda **_: os._exit(1), weak=False)",
     "outage": "Publication.send = Mock(side_effect=coordd.Unavailable('on purpose'))",
 }
+AUDIT = """
+from celery import current_app
+from celery.signals import after_task_publish
+
+@after_task_publish.connect(sender="clock")
+def audit(**_):
+    for tenant in "ab":
+        current_app.send_task("audit", [tenant])
+"""
 FAULT_IMPORTS = """
 import os
 from unittest.mock import Mock
@@ -241,11 +250,12 @@ def test_one_of_several_beats_is_active(site, node, scheduler):
     assert stored("daily") == daily and bool(daily) == (not scheduler)
 
 
+def recorded_runs(node):
+    return json.loads(node.request("GET", "/v1/kv?prefix=celery/beat/daily")[2]["keys"][0]["value"])[1]
+
+
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_run_is_sent_once_although_its_beat_fails(site, node, fault):
-    def runs():
-        return json.loads(node.request("GET", "/v1/kv?prefix=celery/beat/daily")[2]["keys"][0]["value"])[1]
-
     assert node.request("PUT", "/v1/kv/celery/beat/daily", ["2020-01-01 00:00:00+00:00", 3])[0] == 201
     (site.directory / "fault.py").write_text(FAULT_IMPORTS + FAULTS[fault])
     site.settings |= {"beat_scheduler": "coordd.celery.beat:Scheduler", "imports": ["fault"],
@@ -259,8 +269,18 @@ def test_a_run_is_sent_once_although_its_beat_fails(site, node, fault):
         node.request("DELETE", f"/v1/leases/{leader['lease']}")
     del site.settings["imports"]
     second = Program(site, "second", "beat", "-l", "INFO")
-    until(lambda: runs() == 4, "the run is recorded", pause_s=0.1)
+    until(lambda: recorded_runs(node) == 4, "the run is recorded", pause_s=0.1)
     assert queue(node).get("ready") == 1 and "Message Error" not in second.log.read_text()
+
+
+def test_a_run_can_send_one_task_several_times(site, node):
+    assert node.request("PUT", "/v1/kv/celery/beat/daily", ["2020-01-01 00:00:00+00:00", 3])[0] == 201
+    (site.directory / "audit.py").write_text(AUDIT)
+    site.settings |= {"beat_scheduler": "coordd.celery.beat:Scheduler", "imports": ["audit"],
+                      "beat_schedule": {"daily": {"task": "clock", "schedule": 86400}}}
+    Program(site, "beat", "beat", "-l", "INFO")
+    until(lambda: recorded_runs(node) == 4, "the run is recorded", pause_s=0.1)
+    assert queue(node).get("ready") == 3
 
 
 @pytest.mark.parametrize("reverse", [False, True])

@@ -2,10 +2,11 @@
 
 import hashlib
 import json
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import coordd
 
@@ -14,10 +15,13 @@ import coordd
 class Run:
     identity: str  # It is the same in every beat.
     term: coordd.Term
+    _counts: Counter[str] = field(default_factory=Counter)
 
     def idempotency_key(self, task: object, queue: str) -> str:
-        """The task's name distinguishes the run from a task that a signal handler sends meanwhile."""
-        return "beat-" + hashlib.sha256(json.dumps([self.identity, str(task), queue]).encode()).hexdigest()
+        """Returns the key of the next message. A signal handler or a task's own `apply_async` can send further ones."""
+        kind = json.dumps([self.identity, str(task), queue])
+        self._counts[kind] += 1
+        return f"beat-{hashlib.sha256(kind.encode()).hexdigest()}-{self._counts[kind]}"
 
 
 _current: ContextVar[Run | None] = ContextVar("coordd_beat_run", default=None)
