@@ -115,6 +115,17 @@ def test_old_and_new_producers_share_the_keys_of_a_name(everyone, duplicate):
     everyone(the_old_one_is_first, the_new_one_is_first, the_holder_cannot_be_read)
 
 
+def test_a_key_passes_to_a_dependant_with_a_different_name(everyone):
+    def case(count):
+        def run(t):
+            holder = hold_key(t, {"task": "extract", "args": {}})
+            [id] = set(t.c.do("submit", **named(t), arguments=[ARGS] * count, key="k", duplicate="replace", after=[holder]))
+            assert t.task(id)["state"] == "blocked" and t.task(holder)["payload"]["task"] == "extract", t.name
+        return run
+
+    everyone(case(1), case(2))
+
+
 def test_a_job_reports_whether_it_was_deduplicated(everyone):
     @everyone
     def _(t):

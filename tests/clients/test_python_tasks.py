@@ -246,3 +246,16 @@ def test_the_keys_of_a_list_are_checked_together(node, duplicate):
         assert [job.id for job in first] == [job.id for job in second] and len(relay.requests) < 30
         assert {(job.deduplicated, job.replaced) for job in second} == {(True, duplicate == "replace")}
         pytest.raises(coordd.Refused, app.enqueue_many, calls(bill, 300)).match('has the name "reindex"')
+
+
+def test_a_list_may_share_a_key_if_nothing_is_merged(node):
+    app = coordd.App(node.client)
+    extract, index = (app.task(name=name, queue="steps")(lambda: None) for name in ("extract", "index"))
+
+    def enqueue(key, *calls):
+        return {job.id for job in app.enqueue_many(task.options(key=key, **options).prepare() for task, options in calls)}
+
+    replace = {"duplicate": "replace"}
+    assert len(enqueue("passed", (extract, replace), (index, replace | {"after": ["#1"]}))) == 2
+    assert len(enqueue("unclaimed", (extract, {"dedup": "off"}), (index, replace))) == 2
+    pytest.raises(coordd.Refused, enqueue, "back", (extract, {}), (index, {"after": ["#1"]}), (extract, replace))

@@ -79,7 +79,11 @@ func (g keyGuard) call(ctx context.Context, operation string, arguments api.Args
 
 // No operation looks up a key. This array always fails, since no task has the ID 0, but it first reports the key's holder.
 func (g keyGuard) checkReplacement(ctx context.Context) error {
-	tasks := []api.Args{{"key": g.key, "dedup": "live", "duplicate": "reject"}, {"after": []string{"0"}}}
+	lookup := api.Args{"key": g.key, "dedup": "live", "duplicate": "reject"}
+	if after, _ := convert(g.options.arguments["after"]); after != nil { // A task that depends on the holder takes over its key.
+		lookup["after"] = after
+	}
+	tasks := []api.Args{lookup, {"after": []string{"0"}}}
 	err := g.call(ctx, "queue.enqueue_many", api.Args{"queue": g.queue, "tasks": document{tasks}}, nil)
 	var holder struct{ ID string }
 	if problem := refusal(err); problem.Code == "task_duplicate" && json.Unmarshal(problem.Body, &holder) == nil {

@@ -193,7 +193,7 @@ def serving(id, settings, tasks, asynchronous):
 
 
 def named(client, options):
-    given = {name: options[name] for name in options.keys() & {"headers", "key", "duplicate"}}
+    given = {name: options[name] for name in options.keys() & {"headers", "key", "duplicate", "after"}}
     return declare(coordd.App(client), options["name"], options["queue"], False).options(**given)
 
 

@@ -4,7 +4,7 @@ import asyncio
 import math
 import random
 import weakref
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any
@@ -82,14 +82,18 @@ def _replaces(each: Message) -> bool:
     return each.options.get("duplicate") == "replace"
 
 
-def _keyed(messages: Iterable[Message]) -> list[task_keys.Keyed]:
-    return [task_keys.Keyed(name, key, each.id) for each in messages
-            if each.named and (key := each.options.get("key")) and (name := task_keys.name_of(each.payload))]
+def _keyed(messages: Sequence[Message], start: int, end: int) -> Iterator[task_keys.Keyed]:
+    """Yields the named tasks of one request that can be deduplicated."""
+    for position, each in enumerate(messages[start:end], 1):
+        key, name = each.options.get("key"), each.named and task_keys.name_of(each.payload)
+        if key and name and each.options.get("dedup") != "off":
+            after = [_dependency(str(id), messages, start) for id in each.options.get("after") or ()]
+            yield task_keys.Keyed(name, str(key), each.id, _replaces(each), f"#{position}", after)
 
 
-def _before_sending(nodes: Nodes, messages: Sequence[Message]) -> Flow[None]:
-    if replacing := _keyed(filter(_replaces, messages)):
-        yield from task_keys.check_replacements(nodes, messages[0].queue, _keyed(messages), replacing)
+def _before_sending(nodes: Nodes, messages: Sequence[Message], start: int, end: int) -> Flow[None]:
+    if any(map(_replaces, messages[start:end])):
+        yield from task_keys.check_replacements(nodes, messages[start].queue, list(_keyed(messages, start, end)))
 
 
 def _after_sending(nodes: Nodes, messages: Sequence[Message], responses: Sequence[Json]) -> Flow[None]:
@@ -97,12 +101,12 @@ def _after_sending(nodes: Nodes, messages: Sequence[Message], responses: Sequenc
         each.id, each.deduplicated = response["id"], bool(response.get("deduplicated"))
         # A cluster of 0.10.0 does not report a replacement.
         each.replaced = each.deduplicated and response.get("replaced", _replaces(each) and response["state"] != "claimed")
-    if dropped := _keyed(each for each in messages if each.deduplicated and not each.replaced):
-        yield from task_keys.check_holders(nodes, messages[0].queue, dropped)
+    if dropped := [each for each in messages if each.deduplicated and not each.replaced]:
+        yield from task_keys.check_holders(nodes, messages[0].queue, list(_keyed(dropped, 0, len(dropped))))
 
 
 def enqueue(nodes: Nodes, each: Message, key: str | None, fence: Fence) -> Flow[None]:
-    yield from _before_sending(nodes, [each])
+    yield from _before_sending(nodes, [each], 0, 1)
     response = yield from flows.call(nodes, "queue.enqueue", _fields(each) | {"queue": each.queue}, None, key, fence)
     yield from _after_sending(nodes, [each], [response])
 
@@ -151,7 +155,7 @@ def enqueue_many(nodes: Nodes, messages: Sequence[Message], key: str | None, fen
     def send(start: int, end: int, key: str | None) -> Flow[None]:
         response = None
         try:
-            yield from _before_sending(nodes, messages[start:end])
+            yield from _before_sending(nodes, messages, start, end)
             response = yield from flows.call(nodes, "queue.enqueue", {"queue": messages[start].queue}, None, key, fence,
                                              items=[item(position, start) for position in range(start, end)])
             return (yield from _after_sending(nodes, messages[start:end], response["tasks"]))

@@ -3,13 +3,13 @@
 A node compares only keys. They are sent unchanged, so that all producers share them, and the library compares the names."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from . import _warnings as warnings
 from ._many import call_many
 from ._retry import Flow, Nodes
-from ._wire import to_json
+from ._wire import Json, to_json
 from .errors import Refused, Unavailable, Unknown
 
 
@@ -19,7 +19,10 @@ class Keyed:
 
     name: str
     key: str
-    holder: str = ""
+    holder: str
+    replaces: bool
+    position: str  # How `after` refers to it in its request, such as "#1".
+    after: Sequence[str]
 
 
 def name_of(payload: Any) -> str | None:
@@ -44,18 +47,36 @@ def check_holders(nodes: Nodes, queue: str, tasks: Sequence[Keyed]) -> Flow[None
             raise _conflict(task, f"task {queue}/{task.holder}", name)
 
 
-def check_replacements(nodes: Nodes, queue: str, tasks: Sequence[Keyed], replacing: Sequence[Keyed]) -> Flow[None]:
-    """Runs before the tasks are sent, because a replacement overwrites the name. `replacing` is a subset of `tasks`."""
-    first_names = {task.key: task.name for task in reversed(tasks)}
-    for task in replacing:
-        if first_names[task.key] != task.name:
-            raise _conflict(task, "an earlier task of the list", first_names[task.key])
-    # No operation looks up a key. This array always fails, since no task has the ID 0, but it first reports the key's holder.
-    distinct = list(dict.fromkeys(replacing))
+def _first_of_replaced_keys(tasks: Sequence[Keyed]) -> list[Keyed]:
+    """Compares the names within the list, and returns the first task of each key whose stored holder may be replaced."""
+    merging: dict[str, dict[str, Keyed]] = {}  # For each key, the tasks that become one, by position.
+    passed_on, found = set(), {}
+    for task in tasks:
+        merged = merging.setdefault(task.key, {})
+        if not merged.keys().isdisjoint(task.after):  # A task that depends on the holder takes over its key.
+            passed_on.add(task.key)
+            merged.clear()
+        merged[task.position] = task
+        first = next(iter(merged.values()))
+        if task.replaces and first.name != task.name:
+            raise _conflict(task, "an earlier task of the list", first.name)
+        if task.replaces and task.key not in passed_on:
+            found[task.key] = first
+    return list(found.values())
+
+
+def _lookup(task: Keyed) -> list[Json]:
+    """No operation looks up a key. This array always fails, since no task has the ID 0, but it first reports the key's holder."""
+    after = [each for each in task.after if not each.startswith("#")]
+    return [{"key": task.key, "dedup": "live", "duplicate": "reject", "after": after}, {"after": ["0"]}]
+
+
+def check_replacements(nodes: Nodes, queue: str, tasks: Sequence[Keyed]) -> Flow[None]:
+    """Runs before the tasks are sent, because a replacement overwrites the name."""
+    firsts = _first_of_replaced_keys(tasks)
     try:
-        errors = yield from call_many(nodes, "queue.enqueue_many", [{"queue": queue, "tasks": [
-            {"key": task.key, "dedup": "live", "duplicate": "reject"}, {"after": ["0"]}]} for task in distinct])
+        errors = yield from call_many(nodes, "queue.enqueue_many", [{"queue": queue, "tasks": _lookup(task)} for task in firsts])
     except Unknown as error:
         raise Unavailable("the holder of the task's key could not be found") from error
-    yield from check_holders(nodes, queue, [Keyed(task.name, task.key, error.problem["id"])
-                                            for task, error in zip(distinct, errors) if error.code == "task_duplicate"])
+    yield from check_holders(nodes, queue, [replace(task, holder=error.problem["id"])
+                                            for task, error in zip(firsts, errors) if error.code == "task_duplicate"])

@@ -10,6 +10,7 @@ import type { Warnings } from "./warnings.js";
 interface Keyed {
   name: string;
   key: string;
+  after: unknown;
   holder?: string | undefined;
 }
 
@@ -23,9 +24,9 @@ function nameOf(payload: unknown): string | undefined {
   return typeof name === "string" ? name : undefined;
 }
 
-function keyed({ key, payload }: Fields, holder?: string): Keyed[] {
+function keyed({ key, payload, after, dedup }: Fields, holder?: string): Keyed[] {
   const name = nameOf(payload);
-  return key && name ? [{ name, key: String(key), holder }] : [];
+  return key && name && dedup !== "off" ? [{ name, key: String(key), after, holder }] : [];
 }
 
 function conflict({ name, key, holder: id }: Keyed, holder: string, other: string | undefined, note = ""): Refused {
@@ -61,19 +62,21 @@ export class TaskKeys {
 
   /** Runs before the tasks are sent, because a replacement overwrites the name. */
   async #checkReplacements(tasks: Keyed[], replacing: Keyed[]): Promise<void> {
-    const firstNames = new Map(tasks.reverse().map(({ key, name }) => [key, name]));
-    for (const task of replacing) {
-      if (firstNames.get(task.key) !== task.name) throw conflict(task, "an earlier task of the list", firstNames.get(task.key));
-    }
-    const distinct = new Map(replacing.map((task) => [task.key, task]));
-    const withHolder = async (task: Keyed) => ({ ...task, holder: await this.#holderOf(task.key) });
-    const found = await Promise.all([...distinct.values()].map(withHolder));
+    const firsts = new Map(tasks.reverse().map((task) => [task.key, task]));
+    const distinct = new Set(replacing.map((task) => {
+      const first = firsts.get(task.key) ?? task;
+      if (first.name !== task.name) throw conflict(task, "an earlier task of the list", first.name);
+      return first;
+    }));
+    const withHolder = async (task: Keyed) => ({ ...task, holder: await this.#holderOf(task) });
+    const found = await Promise.all([...distinct].map(withHolder));
     await this.#checkHolders(found.filter(({ holder }) => holder));
   }
 
   /** No operation looks up a key. This array always fails, since no task has the ID 0, but it first reports the key's holder. */
-  async #holderOf(key: string): Promise<string | undefined> {
-    const tasks = [{ key, dedup: "live", duplicate: "reject" }, { after: ["0"] }];
+  async #holderOf({ key, after }: Keyed): Promise<string | undefined> {
+    // A task that depends on the holder takes over its key.
+    const tasks = [{ key, after, dedup: "live", duplicate: "reject" }, { after: ["0"] }];
     const error = await this.call(ENQUEUE_BATCH, { queue: this.queue, tasks }).then(() => undefined, (cause) => {
       if (cause instanceof Unknown) throw new Unavailable("the holder of the task's key could not be found", { cause });
       return refusal(cause);

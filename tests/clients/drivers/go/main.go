@@ -42,7 +42,7 @@ type command struct {
 	IdempotencyKey                               string `json:"idempotency_key"`
 	OnConflict                                   string `json:"on_conflict"`
 	Tag, Version, Duplicate                      string
-	URLs, Names                                  []string
+	URLs, Names, After                           []string
 	Mode                                         coordd.Mode
 	TTL, Timeout, Seconds                        seconds
 	MaxHold                                      seconds `json:"max_hold"`

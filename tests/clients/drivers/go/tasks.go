@@ -106,6 +106,9 @@ func (c *command) useTasks(client *coordd.Client) (any, error) {
 			named.Options = append(named.Options, coordd.WithArgument(name, value))
 		}
 	}
+	if c.After != nil {
+		named.Options = append(named.Options, coordd.WithArgument("after", c.After))
+	}
 	switch c.Do {
 	case "burst":
 		return c.burst(client)

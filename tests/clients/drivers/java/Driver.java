@@ -494,8 +494,9 @@ final class Driver {
     }
 
     private static NamedTask<Values, Values> named(Json task) {
-        Option[] defaults = Stream.of("key", "duplicate").filter(name -> !task.get(name).isNull())
-                .map(name -> Option.argument(name, task.get(name).as(String.class))).toArray(Option[]::new);
+        Option[] defaults = Stream.of("key", "duplicate", "after").filter(name -> !task.get(name).isNull())
+                .map(name -> Option.argument(name, name.equals("after") ? List.of(task.get(name).as(String[].class))
+                        : task.get(name).as(String.class))).toArray(Option[]::new);
         return NamedTask.of(task.get("name").as(String.class), Values.class, Values.class, defaults)
                 .inQueue(task.get("queue").as(String.class));
     }

@@ -2,6 +2,7 @@ package coordd;
 
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 
 /**
  * Keeps a deduplication key from merging named tasks that have different names. A node compares only keys. They are sent
@@ -28,8 +29,11 @@ final class KeyGuard {
         if (name.isEmpty() || !call.replaces()) {
             return;
         }
+        // A task that depends on the holder takes over its key.
+        Object after = Objects.requireNonNullElse(call.arguments.get("after"), List.of());
         // No operation looks up a key. This array always fails, since no task has the ID 0, but first reports the key's holder.
-        Json tasks = Json.of(List.of(Map.of("key", key, "dedup", "live", "duplicate", "reject"), Map.of("after", List.of("0"))));
+        Json tasks = Json.of(List.of(Map.of("key", key, "dedup", "live", "duplicate", "reject", "after", after),
+                Map.of("after", List.of("0"))));
         Request lookup = Request.of("queue.enqueue_many", Map.of("queue", queue, "tasks", tasks.toString()));
         try {
             transport.send(stop, lookup, call.timeout);
