@@ -126,6 +126,15 @@ def test_a_key_passes_to_a_dependant_with_a_different_name(everyone):
     everyone(case(1), case(2))
 
 
+def test_an_outage_during_the_check_does_not_deny_that_tasks_were_enqueued(everyone):
+    @everyone
+    def _(t):
+        t.api("PUT", "queues/{}", {"max_attempts": 3})
+        relay = t.relay(lambda request: response(503, "no_leader", True) if "/tasks/" in request.target else PASS)
+        end = t.client([relay.url], timeout=3).send("submit", **named(t), arguments=[ARGS] * 2, key="k").end()
+        assert end.get("kind") != "unavailable" or t.api("GET", "queues/{}")["ready"] == 0, t.name
+
+
 def test_a_job_reports_whether_it_was_deduplicated(everyone):
     @everyone
     def _(t):

@@ -161,8 +161,11 @@ def enqueue_many(nodes: Nodes, messages: Sequence[Message], key: str | None, fen
             return (yield from _after_sending(nodes, messages[start:end], response["tasks"]))
         except Error as error:
             if not (isinstance(error, Refused) and error.code == "body_too_large" and end - start > 1):
+                enqueued = f"The first {end} of {len(messages)} tasks were enqueued, except for the duplicates"
+                if response and isinstance(error, Unavailable):  # That error would report that nothing was executed.
+                    raise Unknown(f"{enqueued}, whose names could not be checked.", key_of_list) from error
                 if response:
-                    error.add_note(f"The first {end} of {len(messages)} tasks were enqueued, except for the duplicates.")
+                    error.add_note(f"{enqueued}.")
                 elif start:
                     error.add_note(f"The first {start} of {len(messages)} tasks were enqueued.")
                 raise
@@ -170,7 +173,7 @@ def enqueue_many(nodes: Nodes, messages: Sequence[Message], key: str | None, fen
         yield from send(middle, end, key and f"{key}-b")
 
     items = [batch_item(_fields(each)) for each in messages]  # A value that is not JSON fails before the first request.
-    start = 0
+    start, key_of_list = 0, key
     while start < len(messages):
         queue, end, size, dependencies = messages[start].queue, start, 0, 0
         while end < min(len(messages), start + BATCH_ITEMS) and messages[end].queue == queue:

@@ -56,7 +56,11 @@ export class TaskKeys {
       const task = tasks[index] ?? {};
       return response.deduplicated && !wasReplaced(task, response) ? keyed(task, response.id) : [];
     });
-    await this.#checkHolders(dropped, tasks.length > 1 ? " (the other tasks of its batch were enqueued)" : "");
+    const note = tasks.length > 1 ? " (the other tasks of its batch were enqueued)" : "";
+    await this.#checkHolders(dropped, note).catch((error) => {
+      if (!(note && error instanceof Unavailable)) throw error; // That error would report that nothing was executed.
+      throw new Unknown(`the name of a duplicate could not be checked${note}: ${error.message}`, undefined);
+    });
     return responses;
   }
 
