@@ -82,9 +82,9 @@ static void check_group_order(const struct known_task *task, const struct known_
     const struct known_queue *queue = task->queue;
     bool blocks = queue->config.group_on_fail == GROUP_BLOCK;
     if (queue->config.group_concurrency != 1 || may_be_overdue(older)) return;
-    if (task->claims && (blocks || task->retry_index < queue->set_index)) return;
+    if (task->claims && (blocks || task->token < queue->set_index)) return;
     if (older->original && has_former_worker()) return; /* A copy waits for its original's worker to stop. */
-    bool keeps_slot = blocks && awaits_retry(older) && older->retry_index > queue->set_index;
+    bool keeps_slot = blocks && awaits_retry(older) && older->token > queue->set_index;
     bool is_next = older->state == TASK_READY && !older->claims;
     PROMISE("group_order", !is_next && !keeps_slot, "task %llu passes task %llu", ID(task), ID(older));
 }
@@ -197,9 +197,9 @@ static bool is_limited(const struct known_task *task)
         limited |= is_full(task, scope) || has_used_rate(task, scope, 0);
     for (struct known_task *other = known.tasks; other; other = other->next) {
         limited |= in_same_slot(task, other) && is_unfinished(other);
-        limited |=
-            has_same_key(task, other) && ((other->state == TASK_CLAIMED && other->cancel_index) ||
-                                          (awaits_retry(other) && task->queue->config.key_concurrency));
+        limited |= has_same_key(task, other) &&
+                   ((other->state == TASK_CLAIMED && (other->cancel_index || other->shares_key)) ||
+                    (awaits_retry(other) && task->queue->config.key_concurrency));
     }
     return limited;
 }

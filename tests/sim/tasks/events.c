@@ -154,7 +154,6 @@ static void follow_state(struct known_task *task, uint64_t state, const struct t
     if (task->state == TASK_CLAIMED) {
         task->failures += event->outcome == ATTEMPT_FAILED;
         task->losses += event->outcome == ATTEMPT_LOST || event->outcome == ATTEMPT_TIMEOUT;
-        task->retry_index = entry.index;
     }
     if (task->state == TASK_DEAD && !task_is_terminal(state)) {
         PROMISE("finished_is_final", entry.redrives, "task %llu returns without a redrive", ID(task));

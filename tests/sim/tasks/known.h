@@ -58,7 +58,6 @@ struct known_task {
     struct slice progress;
     /* These count from the request, or from the latest redrive. */
     uint64_t claims, failures, losses;
-    uint64_t retry_index; /* The entry in which its latest attempt ended. */
 };
 
 /* A claim that its worker still believes in, even if the task was taken away. */

@@ -56,11 +56,13 @@ void settled_check(void)
 
 /* --- the end --- */
 
+enum { DEPTH_MAX = 20 };
+
 /* Whether a chain of dependencies leads to a task that has failed. A cycle does not. With `is_held`, that task must be
  * able to return. A dead task must have its own reason to stay. */
 static bool lacks_dependency(const struct known_request *request, bool is_held, size_t depth)
 {
-    enum { DEPTH_MAX = 20 };
+
     for (size_t i = 0; i < request->after_count && depth < DEPTH_MAX; i++) {
         const struct known_task *parent = request->after[i];
         if (has_succeeded(parent)) continue;
@@ -72,12 +74,31 @@ static bool lacks_dependency(const struct known_request *request, bool is_held, 
     return false;
 }
 
+static bool depends_on(const struct known_task *task, const struct known_task *ancestor, size_t depth)
+{
+    for (size_t i = 0; i < task->request->after_count && depth < DEPTH_MAX; i++) {
+        const struct known_task *parent = task->request->after[i];
+        if (parent == ancestor || depends_on(parent, ancestor, depth + 1)) return true;
+    }
+    return false;
+}
+
+/* A holder that waits for the task itself would be a deadlock. */
+static bool lacks_key(const struct known_task *task)
+{
+    for (const struct known_task *other = known.tasks; other; other = other->next)
+        if (is_unfinished(other) && !other->original && is_same_work(task->request, other->request) &&
+            !depends_on(other, task, 0))
+            return true;
+    return false;
+}
+
 static bool may_stay(const struct known_task *task, bool forced)
 {
     const struct known_request *request = task->request;
     if (task->state == TASK_BLOCKED) return lacks_dependency(request, true, 0);
     if (task->state != TASK_DEAD) return task_is_terminal(task->state);
-    return lacks_dependency(request, false, 0) ||
+    return lacks_dependency(request, false, 0) || lacks_key(task) ||
            (!forced && (request->completed || is_past_deadline(request) || is_superseded(request)));
 }
 
