@@ -28,16 +28,19 @@ void runs_start_next(struct apply *apply, struct slice schedule)
     apply->steps++;
 }
 
+/* A run whose former queue has a waiting worker returns to the line immediately, so each run is visited only once. */
 static void catch_up(struct apply *apply, struct slice schedule, struct slice queue, enum slot_place place)
 {
     struct task task;
+    uint64_t after = 0;
     for (uint32_t left = thresholds.task_step;
-         left && task_get(apply, slot_next(apply, schedule, place, 0), &task); left--) {
+         left && task_get(apply, slot_next(apply, schedule, place, after), &task); left--) {
         if (task_is_overdue(apply, &task)) {
             task_catch_up(apply, task.queue, task.id);
             continue;
         }
         if (task.state == TASK_CLAIMED || task.former_wait || slice_equal(task.queue, queue)) return;
+        after = task.id;
         slot_move(apply, &task, SLOT_ASIDE);
         task_put(apply, &task);
         unblock(apply, &task);
@@ -46,8 +49,8 @@ static void catch_up(struct apply *apply, struct slice schedule, struct slice qu
 
 void runs_catch_up(struct apply *apply, struct slice schedule, struct slice queue)
 {
-    catch_up(apply, schedule, queue, SLOT_WAITING);
     catch_up(apply, schedule, queue, SLOT_RUNNING);
+    catch_up(apply, schedule, queue, SLOT_WAITING);
 }
 
 void runs_adopt(struct apply *apply, struct slice schedule, uint64_t id)
