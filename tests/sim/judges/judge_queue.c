@@ -192,6 +192,7 @@ static void judge_made(const struct apply *apply, struct model_task *task, const
     uint64_t delay_ms = view_number(questions, asked, "delay");
     if (task->last_state == 0 || task->made_index != apply->index)
         sim_fail("task %llu is said to be made in entry %llu", (number)task->id, (number)apply->index);
+    if (task->replaced_index == apply->index) return; /* A later task of the batch has replaced it. */
     if (task->shown && (!slice_is(group, task->group) || !slice_is(key, task->key)))
         sim_fail("task %llu has another group or key than it was made with", (number)task->id);
     if (delay_ms && (task->state == TASK_READY || task->state == TASK_CLAIMED))

@@ -182,6 +182,7 @@ static void follow_replacement(const struct apply *apply, struct model_task *tas
     const struct answer *shown = show(task);
     if (shown->outcome != OUTCOME_OK) return;
     read_group_and_needs(task, shown);
+    task->replaced_index = apply->index;
     uint64_t new_claims = view_number(shown->shape, shown->data, "token") == apply->index;
     if (view_number(shown->shape, shown->data, "attempts") == new_claims) task->claims = task->releases = 0;
 }
@@ -566,7 +567,7 @@ void model_event(const struct apply *apply, const struct command *command, const
         forget(apply, command, task);
         return;
     }
-    if (task && model_live(task) && !claimed(task) && may_replace(command) &&
+    if (task && model_live(task) && !claimed(task) && state != TASK_CLAIMED && may_replace(command) &&
         rule_holds(apply, RULE_REPLACEMENTS_NEW))
         follow_replacement(apply, task);
     if (state > TASK_STATES) {

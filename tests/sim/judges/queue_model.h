@@ -34,6 +34,7 @@ struct model_task {
     bool was_over; /* once */
     bool replaced; /* its limits may have been lowered behind its attempts */
     uint64_t made_index;
+    uint64_t replaced_index;     /* From level 11, the last entry that may have replaced it. */
     bool scheduled;              /* a schedule made it */
     bool is_copy;                /* It is the dead-letter copy of another task. */
     struct model_task *original; /* Of a copy. */

@@ -65,7 +65,9 @@ static bool lacks_dependency(const struct known_request *request, bool is_held, 
 
     for (size_t i = 0; i < request->after_count && depth < DEPTH_MAX; i++) {
         const struct known_task *parent = request->after[i];
-        if (has_succeeded(parent)) continue;
+        if (parent->state == TASK_DONE ||
+            (has_succeeded(parent) && request->options.on_dep_fail == DEP_FAIL_HOLD))
+            continue;
         bool may_return = parent->state == TASK_DEAD && !parent->deleted;
         if (is_unfinished(parent) ? lacks_dependency(parent->request, true, depth + 1)
                                   : request->options.on_dep_fail != DEP_FAIL_RUN && (may_return || !is_held))
