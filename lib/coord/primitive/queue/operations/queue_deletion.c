@@ -137,8 +137,7 @@ static uint64_t delete_tasks(struct queue *queue)
     CHECK(bulk_begin(&walk, queue->apply, queue_live(&queue->row) ? live : terminal, &args, &result));
     for (; bulk_next(&walk, &task); result.count++) {
         if (bulk_remove(&walk, queue, &task, SLICE("the queue was deleted"))) continue;
-        if (rule_holds(queue->apply, RULE_DEAD_SUSPENDED))
-            walk.looked += dependants_let_dead_go(queue->apply, task.id);
+        walk.looked += dependants_let_dead_go(queue->apply, &task);
         struct key from = key_numbered(KEY_TASK_AFTER, task.id);
         uint64_t child;
         if (queue_next_id(queue->apply, &from, from.size, &child) && is_foreign_and_live(queue, child))

@@ -146,6 +146,7 @@ static void cancel_without_eviction(struct queue *queue, struct task *task, stru
 
 bool bulk_remove(struct bulk_walk *walk, struct queue *queue, struct task *task, struct slice reason)
 {
+    if (task->state == TASK_DEAD) walk->looked += dependants_let_dead_go(walk->apply, task);
     /* A dead task that stays must leave its parents to its deferred work, because it can be redriven. */
     if (task->state == TASK_DEAD && (task->dependants || task->letter_due)) return false;
     walk->looked += task->parents;

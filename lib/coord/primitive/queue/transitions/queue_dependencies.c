@@ -168,18 +168,21 @@ void after_stop_awaiting(struct apply *apply, struct task *child)
     child->awaited = 0;
 }
 
-uint64_t dependants_let_dead_go(struct apply *apply, uint64_t parent)
+uint64_t dependants_let_dead_go(struct apply *apply, struct task *parent)
 {
-    struct key from = key_numbered(KEY_TASK_AFTER, parent);
+    struct key from = key_numbered(KEY_TASK_AFTER, parent->id);
     const size_t head = from.size;
     struct task child;
     uint64_t count = 0;
+    if (!parent->dependants || !rule_holds(apply, RULE_DEAD_SUSPENDED)) return 0;
     for (uint64_t id; count < thresholds.task_step && queue_next_id(apply, &from, head, &id); count++) {
         CHECK(task_get(apply, id, &child));
         if (!child.suspended) break;
-        let_go(apply, &child, parent);
+        let_go(apply, &child, parent->id);
         task_put(apply, &child);
     }
+    budget_move(apply, count * MOVED_INSPECTED);
+    if (count) CHECK(task_get(apply, parent->id, parent));
     return count;
 }
 

@@ -1,5 +1,6 @@
 /* Adds and removes the dependencies of a task (queue_edge.h). A parent is kept until its children can no
- * longer run, which for a dead child is when that is deleted.
+ * longer run, which for a dead child is when that is deleted. A dead child does not keep a dead parent, because a
+ * chain of dead tasks would lose only its last task in each purge or retention period.
  * When a parent ends, its children change only in deferred work (queue_dependants.h), so nothing is recursive. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_DEPENDENCIES_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_DEPENDENCIES_H
@@ -32,8 +33,9 @@ void dependants_emit(struct apply *apply, const struct task *task);
 void parents_let_go(struct apply *apply, struct task *task);
 /* Releases all parents immediately, and stores the task. The caller must end the task if it is not terminal. */
 void parents_let_all_go(struct apply *apply, struct task *task);
-/* Removes a bounded number of the parent's first edges, while they lead to dead children. Returns that number. */
-uint64_t dependants_let_dead_go(struct apply *apply, uint64_t parent);
+/* Removes a bounded number of the parent's first edges, while they lead to dead children. Returns that number,
+ * and updates *parent. */
+uint64_t dependants_let_dead_go(struct apply *apply, struct task *parent);
 void parents_deferred(struct apply *apply, struct slice rest); /* Handles WORK_PARENTS. */
 /* Whether the task is blocked, and will be cancelled because one of its parents has failed. */
 bool task_is_doomed(struct apply *apply, const struct task *task);

@@ -64,6 +64,7 @@ static void task_forget_or_keep(struct queue *queue, uint64_t id)
 {
     struct task task;
     CHECK(task_get(queue->apply, id, &task));
+    if (task.state == TASK_DEAD) dependants_let_dead_go(queue->apply, &task);
     if (!task_is_needed(&task)) {
         task_forget(queue, &task);
         return;
