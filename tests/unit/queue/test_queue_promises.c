@@ -96,6 +96,35 @@ static void one_purge_deletes_a_dead_task_and_its_dependency(void **state)
     HAS("'purged':2,'kept':0");
 }
 
+/* Each task runs after the previous one has died, and dies too. */
+static void add_dead_chain(struct coord_world *world, int length)
+{
+    add(world, "q", "");
+    die(world, "q", 1);
+    for (int id = 2; id <= length; id++) {
+        DO("queue.enqueue", "{'queue':'q','after':['%d'],'on_dep_fail':'run'}", id - 1);
+        die(world, "q", id);
+    }
+}
+
+static void one_purge_deletes_a_chain_of_dead_tasks(void **state)
+{
+    struct coord_world *world = *state;
+    add_dead_chain(world, 5);
+    add(world, "q", ",'after':['1'],'on_dep_fail':'hold'");
+    DO("queue.purge", "{'queue':'q','state':'dead'}");
+    HAS("'purged':4,'kept':1");
+}
+
+static void a_chain_of_dead_tasks_ends_with_its_retention(void **state)
+{
+    struct coord_world *world = *state;
+    DO("queue.put", "{'queue':'q','retain_dead':'2h'}");
+    add_dead_chain(world, 5);
+    pass(world, 3 * HOUR);
+    assert_int_equal(queue_of(world, "q").row.counts[TASK_DEAD], 0);
+}
+
 static void a_redrive_remembers_a_cancelled_dependency(void **state)
 {
     struct coord_world *world = *state;
@@ -324,6 +353,19 @@ static void steps_with_one_key_neither_deadlock_nor_merge(void **state)
     for (int id = 1; id <= 3; id++) succeed(world, "q", id);
 }
 
+static void the_retry_of_a_long_chain_is_deduplicated(void **state)
+{
+    struct coord_world *world = *state;
+    struct buffer json = {0};
+    buffer_printf(&json, "{'key':'1'}");
+    for (int i = 2; i <= QUEUE_MANY_MAX; i++) buffer_printf(&json, ",{'key':'%d','after':['#%d']}", i, i - 1);
+    buffer_add_byte(&json, 0);
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(DO("queue.enqueue_many", "{'queue':'q','tasks':[%s]}", (const char *)json.data),
+                         i ? OUTCOME_OK : OUTCOME_CREATED);
+    buffer_free(&json);
+}
+
 /* --- groups --- */
 
 static void a_group_keeps_its_order_after_a_redrive_or_a_delay(void **state)
@@ -457,6 +499,8 @@ int main(void)
         COORD_TEST(a_dead_task_keeps_its_inputs_until_it_is_purged),
         COORD_TEST(the_retention_of_a_dead_task_releases_its_dependencies),
         COORD_TEST(one_purge_deletes_a_dead_task_and_its_dependency),
+        COORD_TEST(one_purge_deletes_a_chain_of_dead_tasks),
+        COORD_TEST(a_chain_of_dead_tasks_ends_with_its_retention),
         COORD_TEST(a_redrive_remembers_a_cancelled_dependency),
         COORD_TEST(a_bulk_redrive_respects_a_deadline),
         COORD_TEST(a_redrive_names_the_dependants_that_stay_cancelled),
@@ -472,6 +516,7 @@ int main(void)
         COORD_TEST(a_retry_does_not_follow_a_newer_task_of_its_key),
         COORD_TEST(a_retry_keeps_the_only_slot_of_its_key),
         COORD_TEST(steps_with_one_key_neither_deadlock_nor_merge),
+        COORD_TEST(the_retry_of_a_long_chain_is_deduplicated),
         COORD_TEST(a_group_keeps_its_order_after_a_redrive_or_a_delay),
         COORD_TEST(a_skipped_retry_hides_no_redriven_task),
         COORD_TEST(redriven_and_manual_runs_wait_for_the_slot),

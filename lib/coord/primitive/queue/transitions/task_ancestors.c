@@ -3,6 +3,7 @@
 #include "base/buffer.h"
 #include "base/map.h"
 #include "coord/budget.h"
+#include "coord/primitive/queue/rows/queue_edge.h"
 #include "coord/primitive/queue/rows/task_body.h"
 #include "coord/primitive/queue/rows/task_row.h"
 
@@ -57,11 +58,19 @@ static void end_search(struct search *search)
     buffer_free(&search->ids);
 }
 
+/* Dependencies have no cycles, so the ancestor's own parents do not lead to it. A repeated request has only such parents. */
+static void add_unless_parent_of(struct search *search, uint64_t id, const struct task *ancestor)
+{
+    struct key edge = edge_key(id, ancestor->id);
+    if (!rows_has(search->apply->rows, key_slice(&edge))) add_ids(search, (struct list){&id, 1});
+}
+
 bool ancestors_include(struct apply *apply, struct list parents, const struct task *ancestor)
 {
     struct search search = {.apply = apply, .bytes_before = apply->bytes_moved};
     struct task task;
-    add_ids(&search, parents);
+    for (size_t i = 0; i < parents.count; i++)
+        add_unless_parent_of(&search, ((const uint64_t *)parents.items)[i], ancestor);
     while (!map_get(&search.seen, ancestor->id) && next_ancestor(&search, &task)) continue;
     bool found = map_get(&search.seen, ancestor->id) || (search.cut_short && ancestor->dependants);
     end_search(&search);
