@@ -16,7 +16,7 @@ foreach(source config config_check config_file config_hint config_node config_ta
 endforeach()
 file(GLOB figure_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/api/metrics/*_metrics.c)
 list(APPEND node_sources ${figure_sources})
-foreach(source call/stream call/encoder call/pool call/release etcd/messages etcd/protobuf etcd/schema etcd/watch_frame metrics/figures metrics/busiest metrics/disk)
+foreach(source call/doubt call/stream call/encoder call/pool call/release etcd/messages etcd/protobuf etcd/schema etcd/watch_frame metrics/figures metrics/busiest metrics/disk)
   list(APPEND node_sources ${CMAKE_SOURCE_DIR}/api/${source}.c)
 endforeach()
 # Of lib, base/check.c alone is not taken: the simulator defines how a node dies, so the linker does not ask for it.
