@@ -145,7 +145,7 @@ bool batch_read_item(const struct batch_item *item, size_t position, const struc
     argument.setting.data = call->request.args = arena_alloc(&call->arena, operation->args->size);
     argument.shown = operation->shown;
     if (!body_parse_fields(&argument, item->text)) return false;
-    if (own.retry_key.data) empty_value_accept(operation, &argument, item->text);
+    if (own.retry_key.size) empty_value_accept(operation, &argument, item->text);
     if (!argument_done(&argument)) return false;
     if (operation_wait_ms(operation, call->request.args))
         return argument_refuse(&argument, SLICE("wait"),

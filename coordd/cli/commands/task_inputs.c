@@ -76,7 +76,8 @@ enum inputs_outcome task_inputs_fetch(struct client *client, const struct client
                                       struct slice task, struct buffer *out,
                                       char error[TASK_INPUTS_ERROR_SIZE])
 {
-    struct fetch fetch = {.client = client, .lease = lease, .task = task, .error = error};
+    struct fetch fetch = {.client = client, .lease = lease, .task = task};
+    fetch.error = error;
     struct slice inputs = json_member(task, "inputs", &fetch.arena), rest = task, input;
     enum inputs_outcome outcome = INPUTS_WHOLE;
     inputs = slice_starts_with(inputs, SLICE("[")) ? json_inside(inputs) : SLICE("");

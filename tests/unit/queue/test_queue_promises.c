@@ -2,7 +2,8 @@
 /* The promises of a task where two features meet. Task IDs count from 1. */
 #include "tests/unit/queue/queue_world.h"
 
-enum { MINUTE = 60 * 1000, HOUR = 60 * MINUTE };
+#define MINUTE (60 * UINT64_C(1000))
+#define HOUR (60 * MINUTE)
 
 #define HAS(...) SAYS(json_of(__VA_ARGS__))
 
