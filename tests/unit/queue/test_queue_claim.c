@@ -264,8 +264,8 @@ static void results_are_passed_on(void **state)
     while (coord_has_deferred(world->rows)) do_deferred(world);
     claim(world, "w", "");
     SAYS("\"id\":\"3\"");
-    SAYS("\"inputs\":[{\"id\":\"1\",\"state\":\"done\",\"result\":{\"n\":1}},"
-         "{\"id\":\"2\",\"state\":\"dead\",\"result\":null}]");
+    SAYS("\"inputs\":[{\"id\":\"1\",\"state\":\"done\",\"result\":{\"n\":1},\"result_omitted\":false,");
+    SAYS("{\"id\":\"2\",\"state\":\"dead\",\"result\":null,\"result_omitted\":false,");
 }
 
 /* 20 results of 64 KiB: those that fit come along, the others are null. */
@@ -295,8 +295,8 @@ static void results_that_do_not_fit(void **state)
     claim(world, "w", "");
     SAYS("\"inputs\":[{\"id\":\"1\",\"state\":\"done\",\"result\":\"rrr");
     SAYS("{\"id\":\"15\",\"state\":\"done\",\"result\":\"rrr");
-    SAYS("{\"id\":\"16\",\"state\":\"done\",\"result\":null}");
-    SAYS("{\"id\":\"20\",\"state\":\"done\",\"result\":null}");
+    SAYS("{\"id\":\"16\",\"state\":\"done\",\"result\":null,\"result_omitted\":true,");
+    SAYS("{\"id\":\"20\",\"state\":\"done\",\"result\":null,\"result_omitted\":true,");
     assert_true(world->answer.size < QUEUE_RESPONSE_BYTES_MAX + 4096);
 }
 

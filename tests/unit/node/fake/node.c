@@ -122,6 +122,7 @@ void fake_node_apply(struct node *node, uint64_t term, struct command *command, 
     proposals_applied(node, command->origin, command->request);
     pending_reached(node->pending, command->origin, command->request, index);
     dormancy_applied(node, apply, command);
+    lease_clock_set_rows(node->leases, node->rows); /* Some tests make a leader by setting its term. */
     if (node->leader.term) lease_clock_follow(node->leases, apply->lease_changes.first, node->now_ms);
     for (const struct answer *answer = apply->answers.first; answer; answer = answer->link.next)
         pending_answer(node->pending, answer, index, apply->lease_changes.first);
