@@ -61,7 +61,8 @@ static const struct field done_fields[] = {
     ITEM_FIELDS,
     FIELD(3, JSON, queue_next_item, result, "result", .max = QUEUE_RESULT_MAX,
           .about = "Result of the task, which is kept as long as the task."),
-    FIELD(4, BOOL, queue_next_item, result_truncated, "result_truncated", .level = QUEUE_RESULTS_LEVEL,
+    FIELD(4, BOOL, queue_next_item, result_truncated, "result_truncated", .needs = "result",
+          .level = QUEUE_RESULTS_LEVEL,
           .about = "Set this if `result` is only a part of the real result, so that its readers can tell."),
 };
 static const struct record done_record = RECORD("queue_next_done", queue_next_item, done_fields);

@@ -52,7 +52,8 @@ static const struct field complete_fields[] = {
         4, JSON, task_complete_args, result, "result", .max = QUEUE_RESULT_MAX,
         .about =
             "Result of the task. Clients that read the task and tasks that depend on it receive this value."),
-    FIELD(5, BOOL, task_complete_args, result_truncated, "result_truncated", .level = QUEUE_RESULTS_LEVEL,
+    FIELD(5, BOOL, task_complete_args, result_truncated, "result_truncated", .needs = "result",
+          .level = QUEUE_RESULTS_LEVEL,
           .about = "Set this if `result` is only a part of the real result, so that its readers can tell."),
 };
 const struct record queue_complete_record = RECORD("task_complete", task_complete_args, complete_fields);

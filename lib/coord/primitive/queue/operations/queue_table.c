@@ -517,16 +517,16 @@ static const struct operation operations[] = {
      .path = "/v1/queues/{queue}/redrive",
      .kind = OPERATION_COMMAND,
      .effect = EFFECT_STARTS,
-     .page = "redriven kept",
+     .page = "redriven kept kept_tasks",
      .args = &queue_redrive_record,
      .result = &queue_redriven_record,
      .apply = queue_redrive,
      .touches = queue_touches_tasks,
      .about = "Retries dead tasks with a new retry budget.",
      .description = "It can be called on the source queue or on its dead-letter queue; either way, the task "
-                    "becomes ready in the source queue and its dead-letter copy is cancelled. A call on the "
+                    "runs again in the source queue and its dead-letter copy is cancelled. A call on the "
                     "dead-letter queue also requires the `manage` permission on the source queues. Tasks "
-                    "whose copy is claimed or completed are skipped and counted in `kept`. While `more` is "
+                    "that cannot run as they were enqueued stay dead, and count in `kept`. While `more` is "
                     "true, repeat the request with the returned `cursor`. Tasks that die after the first "
                     "request are not redriven.",
      .outcomes = "ok queue_not_found task_not_found task_over senseless"},
