@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from tests.clients.relay import PASS, response
+from tests.clients.driver import LONG, eventually
+from tests.clients.relay import PASS, Request, response
 
 NUMBERS = [2**53 + 1 + number for number in range(20)]
 
@@ -44,3 +45,29 @@ def test_a_truncated_result_is_an_error(everyone: Any) -> None:
     def _(t: Any) -> None:
         [id] = finish(t, "{}", [{"result": "the beginning", "result_truncated": True}])
         assert "its result is truncated" in t.c.send("result", name=t.name, queue=t.name, task=id).error("other")["message"]
+
+
+def test_a_worker_outlasts_a_full_disk_and_still_reports(everyone: Any) -> None:
+    def case(t: Any, rejects_reports: bool) -> None:
+        def is_rejected(request: Request) -> bool:
+            return "/claim" in request.target or b'"claim"' in request.body or rejects_reports and "/next" in request.target
+
+        relay = t.relay()
+        first = t.c.do("enqueue", queue=t.name, payload={"do": "hold"})
+        worker = t.client([relay.url]).send("work", queue=t.name, ttl=LONG)
+        worker.next("task")
+        relay.rule = lambda request: response(507, "storage_full", detail=t.name) if is_rejected(request) else PASS
+        second = t.c.do("enqueue", queue=t.name, payload={"do": "complete"})
+        worker.finish()
+        repeated = "/next" if rejects_reports else "/claim"
+        eventually(lambda: worker.seen("error") or len(relay.matching(repeated)) > 4, "the worker keeps trying")
+        assert not worker.seen("error"), worker
+        assert [t.task(id)["state"] for id in (first, second)] == ["claimed" if rejects_reports else "done", "ready"]
+        assert relay.matching(repeated)[4].at - relay.matching(repeated)[2].at > 0.3, "it pauses"
+        relay.rule = lambda _: PASS
+        for id in first, second:
+            assert {"state": "done", "attempts": 1}.items() <= t.task(id + "?wait=50s").items()
+        worker.tell("stop").result()
+        worker.result()
+
+    everyone(lambda t: case(t, False), lambda t: case(t, True))

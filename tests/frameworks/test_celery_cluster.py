@@ -1,4 +1,4 @@
-"""Celery with a silent node, and with a cluster that is replaced."""
+"""Celery with a silent node, with a full disk, and with a cluster that is replaced."""
 
 import importlib
 import shutil
@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.clients.relay import HANG, Relay
+from tests.clients.relay import HANG, PASS, Relay, Request, response
 from tests.support.celery_workers import Site, install, restartable_site
 from tests.support.node import Node, until
 
@@ -46,6 +46,23 @@ def test_a_producer_restores_its_bindings_and_reports_an_unroutable_task(tmp_pat
         assert site.node.request("GET", "/v1/queues/celery.mail")[2].get("ready") == 1 and "discarded" not in caplog.text
         site.send("echo", 3, queue="mail", routing_key="fax")
         assert "no queue is bound to its routing key 'fax'" in caplog.text
+
+
+def test_a_worker_outlasts_a_full_disk(tmp_path: Path) -> None:
+    def full_disk(request: Request) -> Any:
+        if "/claim" not in request.target and b'"claim"' not in request.body:
+            return PASS
+        rejected.append(request)
+        return response(507, "storage_full")
+
+    rejected: list[Request] = []
+    with (Node(tmp_path / "node") as node, Relay(node.port, full_disk) as relay,
+          Site(tmp_path, relay.url.replace("http", "coordd")) as site):
+        result = site.send("echo", 1)
+        site.worker("w", "-c", "1", "--without-mingle").logs("keeps trying until the cluster has space")
+        until(lambda: len(rejected) > 2, "the worker claims again")
+        relay.rule = lambda _: PASS
+        assert result.get(WAIT) == 1
 
 
 @pytest.mark.timing

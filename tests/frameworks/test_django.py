@@ -10,6 +10,7 @@ import pytest
 
 from tests.clients.driver import environment
 from tests.clients.drivers.register_python import LIBRARY
+from tests.clients.relay import Relay, first, response
 from tests.support import pip
 from tests.support.access import ADMIN, make_token
 from tests.support.cluster import free_ports
@@ -66,6 +67,21 @@ def test_an_outage_does_not_repeat_a_running_task(python, site, tmp_path):
                 node.start()
                 until(lambda: task()["state"] == "done", "the task is done", pause_s=0.1)
                 assert task()["attempts"] == 1
+            finally:
+                worker.kill()
+
+
+def test_a_worker_outlasts_a_full_disk(python: Path, site: Path, tmp_path: Path) -> None:
+    payload = {"task": "shop.echo", "args": [1], "kwargs": {}, "priority": 0, "run_after": None}
+    with Node(tmp_path / "node") as node, Relay(node.port, first(response(507, "storage_full"), "/claim")) as relay:
+        task_id = node.request("POST", "/v1/queues/django.default/tasks", {"payload": payload})[2]["id"]
+        variables = environment(COORDD_ENDPOINTS=relay.url, DJANGO_SETTINGS_MODULE="settings", PYTHONPATH=str(LIBRARY))
+        with subprocess.Popen([python, "-B", "-m", "django", "coordd_worker"], cwd=site, env=variables) as worker:
+            try:
+                until(lambda: worker.poll() is not None
+                      or node.request("GET", f"/v1/queues/django.default/tasks/{task_id}")[2]["state"] == "done",
+                      "the task is done", pause_s=0.1)
+                assert worker.poll() is None
             finally:
                 worker.kill()
 

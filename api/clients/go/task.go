@@ -75,7 +75,7 @@ func Release(delay time.Duration) error {
 // A report is the end of an attempt, as an item of "done" or "failed" in a queue.next request.
 type report struct {
 	grant     *Grant
-	alone     bool // A node has rejected a batch with this report, so it is sent by itself to find the one at fault.
+	alone     bool // A node has rejected a batch with this report, so it is sent by itself and without a claim.
 	field     string
 	item      api.Args
 	size      int

@@ -19,6 +19,8 @@ const (
 	reportGrace            = 3 * time.Second // How long after the grace period a stopping worker still reports and releases tasks.
 	reasonStopping         = "the worker is stopping"
 	reasonAttemptEnded     = "the attempt has ended"
+	storageFull            = "storage_full"
+	outagePause            = 200 * time.Millisecond
 )
 
 var errInterrupted = errors.New("the request was interrupted")
@@ -222,7 +224,7 @@ func (w *worker) report(queue string) {
 	}
 	w.exchange(w.finishing, newRequest("queue.next", arguments).pinned(batch[0].grant.pin), slots, func(_ delivery, err error) {
 		delete(w.reporting, queue)
-		if p := refusal(err); p.Status == 400 || p.Status == 413 || p.Status == 422 {
+		if p := refusal(err); p.Status == 400 || p.Status == 413 || p.Status == 422 || p.Code == storageFull && !alone {
 			w.isolate(batch, err)
 			return
 		}
@@ -237,7 +239,7 @@ func (w *worker) report(queue string) {
 	})
 }
 
-// isolate ensures that a report that the node rejects affects only its own task.
+// isolate ensures that a report that the node rejects affects only its own task, and that a rejected claim affects no report.
 func (w *worker) isolate(batch []*report, rejection error) {
 	for _, r := range batch {
 		switch {
@@ -255,7 +257,7 @@ func (w *worker) isolate(batch []*report, rejection error) {
 }
 
 func (w *worker) stopIfRejected(err error) {
-	if err != nil && !unreachable(err) && err != errInterrupted && w.err == nil {
+	if err != nil && !unreachable(err) && refusal(err).Code != storageFull && err != errInterrupted && w.err == nil {
 		w.err = err
 		w.stop()
 	}
@@ -282,7 +284,13 @@ func (w *worker) exchange(ctx context.Context, r *request, slots int, done func(
 		}
 		if unreachable(err) {
 			c.log().Warn("coordd: a worker cannot reach the cluster and keeps trying", "queue", strings.Join(w.claims.queues, ", "), "error", err)
-			sleep(w.claiming, 200*time.Millisecond)
+			sleep(w.claiming, outagePause)
+		}
+		if refusal(err).Code == storageFull {
+			if c.warnings.admit(err.Error(), now()) {
+				c.log().Warn("coordd: a worker keeps trying until the cluster has space", "error", err)
+			}
+			sleep(w.claiming, outagePause)
 		}
 		w.post(func() {
 			w.reserved -= slots

@@ -30,6 +30,10 @@ const REPORT_GRACE = 3000; // How long the last reports and releases may take af
 const HUNG_AFTER = 5000;
 const STOPPING = "the worker is stopping";
 
+function isStorageFull(error: unknown): error is Refused {
+  return error instanceof Refused && error.code === "storage_full";
+}
+
 type Outcome = { result: unknown } | { error: unknown };
 
 interface Report {
@@ -197,12 +201,13 @@ class Worker<Payload> {
     } catch (error) {
       if (isOtherCluster(error)) return batch.forEach(({ tenure }) => this.#warnUnreported(tenure, error));
       if (error instanceof Refused && [400, 413, 422].includes(error.status)) return this.#isolate(batch, error);
+      if (isStorageFull(error) && !batch[0]?.alone) return this.#isolate(batch, error);
       await this.#handleFailure(error);
       if (!this.setup.stopping.aborted) this.#reports.push(...batch.filter((each) => now() < each.tenure.expiresAt));
     }
   }
 
-  /** A report that the node rejects affects only its own task. */
+  /** A report that the node rejects affects only its own task, and a rejected claim affects no report. */
   #isolate(batch: Report[], error: Refused): void {
     for (const report of batch) {
       const short = truncate(String(report.item.error), SHORT_ERROR_BYTES);
@@ -217,10 +222,12 @@ class Worker<Payload> {
     if (error instanceof Unavailable || error instanceof Unknown) {
       const names = this.queues.map((queue) => JSON.stringify(queue)).join(", ");
       this.keeper.warn(`the worker for queue ${names} cannot reach the cluster: ${error.message}`);
-      await sleep(200, this.setup.stopping);
+    } else if (isStorageFull(error)) {
+      this.keeper.nodes.warnings.notice("queue.claim", `a worker keeps trying until the cluster has space: ${error.message}`);
     } else {
-      this.setup.fail(error);
+      return this.setup.fail(error);
     }
+    await sleep(200, this.setup.stopping);
   }
 
   /** Sends a request that may claim tasks, and starts their handlers. */

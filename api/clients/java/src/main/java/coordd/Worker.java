@@ -25,6 +25,7 @@ final class Worker {
     private static final long SIGNAL_GRACE = Clock.SECOND;
     /** How long after the grace period a stopping worker still reports and releases tasks. */
     private static final long REPORT_GRACE = 3 * Clock.SECOND;
+    private static final String STORAGE_FULL = "storage_full";
     private static final long OUTAGE_PAUSE = 250 * Clock.MILLISECOND;
     private static final String STOPPING = "the worker is stopping";
 
@@ -172,14 +173,15 @@ final class Worker {
         });
     }
 
-    /** A report that the node rejects affects only its own task. */
+    /** A report that the node rejects affects only its own task, and a rejected claim affects no report. */
     private void reportAgain(Report report, CoorddException failure) {
         boolean invalid = failure.hasStatus(400, 413, 422);
         if (!invalid) {
             stopIfRejected(failure);
         }
-        if (invalid ? !report.alone : !stopping.fired() && Clock.now() < report.tenure.expiresAt) {
-            report.alone |= invalid;
+        boolean isolates = !report.alone && (invalid || failure.hasCode(STORAGE_FULL));
+        if (isolates || !invalid && !stopping.fired() && Clock.now() < report.tenure.expiresAt) {
+            report.alone |= isolates;
             addReport(report);
         } else if (invalid && report.done) {
             addReport(Report.unstorable(report.tenure, failure.getMessage()));
@@ -191,7 +193,7 @@ final class Worker {
     }
 
     private void stopIfRejected(CoorddException failure) {
-        if (failure != null && !failure.isUnreachable() && error == null) {
+        if (failure != null && !failure.isUnreachable() && !failure.hasCode(STORAGE_FULL) && error == null) {
             error = failure;
             stopping.fire();
         }
@@ -205,6 +207,10 @@ final class Worker {
             delivery.fetch(stop);
             if (delivery.error != null && delivery.error.isUnreachable() && stopping.sleep(OUTAGE_PAUSE)) {
                 Log.warn("a worker of " + claims.queues + " cannot reach the cluster and keeps trying", delivery.error);
+            } else if (delivery.error != null && delivery.error.hasCode(STORAGE_FULL)) {
+                Warnings.PROCESS.report(request.route.name(),
+                        "a worker keeps trying until the cluster has space: " + delivery.error.getMessage(), Runnable::run);
+                stopping.sleep(OUTAGE_PAUSE);
             }
         }, () -> {
             reserved -= slots;
