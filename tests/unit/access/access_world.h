@@ -68,8 +68,11 @@ static inline void add_user(struct coord_world *world, const char *name, unsigne
     EXPECT(OUTCOME_OK, NULL, "auth.begin", "{}");
     set_policy(world, name, rules);
     world->secret = secret(number);
-    EXPECT(OUTCOME_CREATED, ADMIN, "token.create", "{'name':'%s','policies':['%s'],'ttl':%u}", name, name,
-           ttl);
+    if (ttl)
+        EXPECT(OUTCOME_CREATED, ADMIN, "token.create", "{'name':'%s','policies':['%s'],'ttl':%u}", name, name,
+               ttl);
+    else
+        EXPECT(OUTCOME_CREATED, ADMIN, "token.create", "{'name':'%s','policies':['%s']}", name, name);
 }
 
 static inline void run_deferred(struct coord_world *world)
