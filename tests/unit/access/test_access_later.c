@@ -467,6 +467,24 @@ static void a_schedule_fires_with_the_rights_of_who_set_it(void **state)
     assert_true(fires(world));
 }
 
+static void a_schedule_cancels_only_in_queues_that_it_may_use(void **state)
+{
+    struct coord_world *world = *state;
+    add_user(world, "w", 1, 0, SCHEDULER ",{'path':'/queues/own','may':['use']}");
+    EXPECT(OUTCOME_CREATED, ADMIN, "schedule.put", SCHEDULE);
+    assert_true(fires(world));
+    SEND(ADMIN, "schedule.delete", "{'schedule':'s'}");
+    EXPECT(OUTCOME_CREATED, TOKEN(1), "schedule.put",
+           "{'schedule':'s','queue':'own','every':'10s','overlap':'cancel_running'}");
+    pass_time(world, 10000);
+    SEND(ADMIN, "queue.get_task", "{'queue':'q','id':'1'}");
+    SAYS("\"cancel_requested\":false");
+    set_policy(world, "w", SCHEDULER "," USE_ALL);
+    pass_time(world, 10000);
+    SEND(ADMIN, "queue.get_task", "{'queue':'q','id':'1'}");
+    SAYS("\"cancel_requested\":true");
+}
+
 static void a_schedule_of_level_4_keeps_firing(void **state)
 {
     struct coord_world *world = *state;
@@ -577,6 +595,7 @@ int main(void)
         COORD_TEST(a_replaced_admin_token_does_nothing_more),
         COORD_TEST(a_stopped_node_keeps_no_old_admin_token_alive),
         COORD_TEST(a_schedule_fires_with_the_rights_of_who_set_it),
+        COORD_TEST(a_schedule_cancels_only_in_queues_that_it_may_use),
         COORD_TEST(a_schedule_of_level_4_keeps_firing),
         COORD_TEST(dead_tasks_are_copied_with_the_rights_of_who_set_the_target),
         COORD_TEST(returning_a_copy_needs_the_right_to_manage_its_source),

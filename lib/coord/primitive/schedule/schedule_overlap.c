@@ -1,5 +1,6 @@
 /* Decides what a run does while the tasks of earlier runs have not finished. The slot that they share is in
  * ../queue/rows/schedule_slot.h. */
+#include "coord/access/configuration_rights.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/rows/schedule_slot.h"
 #include "coord/primitive/queue/rows/task_row.h"
@@ -53,13 +54,15 @@ uint64_t schedule_blocker(struct schedule *schedule, enum overlap overlap)
     return overlap == OVERLAP_QUEUE_ONE ? first_at(schedule, SLOT_WAITING) : unstarted_run(schedule);
 }
 
-/* A task that this entry has dispatched is the successor. */
+/* A task that this entry has dispatched is the successor. A run in a former queue may be that of a deleted schedule,
+ * which a caller with other permissions had set. */
 void schedule_cancel_running(struct schedule *schedule)
 {
     struct apply *apply = schedule->apply;
     struct task task = {0};
     for (uint32_t left = thresholds.task_step;
          left && task_get(apply, slot_next(apply, schedule->name, SLOT_RUNNING, task.id), &task); left--)
-        if (task.attempts && task.token != apply->index && !task.is_spared)
+        if (task.attempts && task.token != apply->index && !task.is_spared &&
+            configuration_may_enqueue(apply, schedule->row.caller, task.queue))
             queue_cancel_task(apply, task.id, SLICE("its schedule fired again"));
 }
