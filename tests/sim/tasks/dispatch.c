@@ -89,11 +89,35 @@ static void check_group_order(const struct known_task *task, const struct known_
     PROMISE("group_order", !is_next && !keeps_slot, "task %llu passes task %llu", ID(task), ID(older));
 }
 
+static bool is_needed(const struct known_task *task)
+{
+    for (const struct known_task *other = known.tasks; other; other = other->next)
+        for (size_t i = 0;
+             other->state == TASK_BLOCKED && !other->original && i < other->request->after_count; i++)
+            if (other->request->after[i] == task) return true;
+    return false;
+}
+
+/* The start of a task prevents the retries of older tasks with its key. The order of a group takes precedence. */
+static void check_older_version(const struct known_task *task, const struct known_task *older)
+{
+    const struct known_request *request = task->request;
+    if (task->original || older->original || request->options.group.size || older->cancel_index ||
+        older->request->options.dedup != DEDUP_WAITING || !is_same_work(request, older->request) ||
+        !(older->state == TASK_CLAIMED || awaits_retry(older)))
+        return;
+    for (const struct known_request *other = known.requests; other != older->request; other = other->next)
+        if (other->started && is_same_work(request, other)) return;
+    PROMISE("dependant_is_kept", request->number < older->request->number || !is_needed(older),
+            "task %llu supersedes task %llu, which has dependants", ID(task), ID(older));
+}
+
 static void check_other_tasks(const struct known_task *task)
 {
     for (struct known_task *other = known.tasks; other; other = other->next) {
         if (!other->state || other == task) continue;
         if (other->id < task->id && in_same_group(task, other)) check_group_order(task, other);
+        check_older_version(task, other);
         if (other->state != TASK_CLAIMED) continue;
         PROMISE("schedule_does_not_overlap", !in_same_slot(task, other), "task %llu overlaps task %llu",
                 ID(task), ID(other));

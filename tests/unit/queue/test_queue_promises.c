@@ -328,6 +328,41 @@ static void a_retry_does_not_follow_a_newer_task_of_its_key(void **state)
     assert_state(world, 1, TASK_CANCELLED);
 }
 
+static void a_newer_task_of_a_key_waits_for_one_with_dependants(void **state)
+{
+    struct coord_world *world = *state;
+    add(world, "q", ",'key':'k','dedup':'waiting'");
+    take(world, "q", 1);
+    add(world, "q", ",'key':'k','dedup':'waiting'");
+    add(world, "next", ",'after':['1']");
+    take(world, "q", 0);
+    end(world, "queue.fail", 1, "");
+    take(world, "q", 0);
+    pass(world, MINUTE);
+    succeed(world, "q", 1);
+    take(world, "next", 3);
+    take(world, "q", 2);
+}
+
+static void a_newer_task_of_a_key_runs_however_the_older_one_ends(void **state)
+{
+    struct coord_world *world = *state;
+    DO("queue.put", "{'queue':'q','dedup':'waiting'}");
+    add(world, "q", ",'key':'k'");
+    add(world, "next", ",'after':['1']");
+    take(world, "q", 1);
+    add(world, "q", ",'key':'k'");
+    add(world, "next", ",'after':['3']");
+    take(world, "q", 0);
+    end(world, "queue.fail", 1, ",'permanent':true");
+    take(world, "q", 3);
+    add(world, "q", ",'key':'k'");
+    end(world, "queue.fail", 3, "");
+    take(world, "q", 0);
+    DO("queue.cancel", "{'queue':'q','id':'3'}");
+    take(world, "q", 5);
+}
+
 static void a_retry_keeps_the_only_slot_of_its_key(void **state)
 {
     struct coord_world *world = *state;
@@ -514,6 +549,8 @@ int main(void)
         COORD_TEST(a_redrive_runs_only_the_newest_task_of_a_key),
         COORD_TEST(tasks_without_deduplication_do_not_supersede_each_other),
         COORD_TEST(a_retry_does_not_follow_a_newer_task_of_its_key),
+        COORD_TEST(a_newer_task_of_a_key_waits_for_one_with_dependants),
+        COORD_TEST(a_newer_task_of_a_key_runs_however_the_older_one_ends),
         COORD_TEST(a_retry_keeps_the_only_slot_of_its_key),
         COORD_TEST(steps_with_one_key_neither_deadlock_nor_merge),
         COORD_TEST(the_retry_of_a_long_chain_is_deduplicated),

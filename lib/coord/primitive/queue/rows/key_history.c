@@ -8,11 +8,13 @@
 struct key_history {
     uint64_t last, started; /* The highest order so far, and the highest one that has been claimed. */
     uint64_t tasks;
+    uint64_t started_id; /* The task with the order `started`, if it has dedup=waiting. */
 };
 static const struct field history_fields[] = {
     FIELD(1, UINT, key_history, last, "last"),
     FIELD(2, UINT, key_history, started, "started"),
     FIELD(3, UINT, key_history, tasks, "tasks"),
+    FIELD(4, UINT, key_history, started_id, "started_id"),
 };
 static const struct record history_record = RECORD("key_history_row", key_history, history_fields);
 
@@ -91,6 +93,7 @@ static void note_start(struct apply *apply, const struct task *task)
     struct key_history history = load(apply, task, &key);
     if (history.started >= task->key_order) return;
     history.started = task->key_order;
+    history.started_id = task->dedup == DEDUP_WAITING ? task->id : 0;
     save(apply, &key, &history);
 }
 
@@ -104,10 +107,20 @@ void key_history_note_state(struct apply *apply, struct task *task)
     if (task->state == TASK_CLAIMED && task->key_order && !task->original) note_start(apply, task);
 }
 
-bool task_is_outdated(struct apply *apply, const struct task *task)
+struct key_position key_history_position(struct apply *apply, const struct task *task)
 {
     struct key key;
-    return task->key_order && task->key_order < load(apply, task, &key).started;
+    if (!task->key_order) return (struct key_position){0};
+    struct key_history history = load(apply, task, &key);
+    return (struct key_position){
+        .is_outdated = task->key_order<history.started, .predecessor = task->key_order> history.started
+                           ? history.started_id
+                           : 0};
+}
+
+bool task_is_outdated(struct apply *apply, const struct task *task)
+{
+    return key_history_position(apply, task).is_outdated;
 }
 
 void key_history_check(struct apply *apply, uint64_t tasks)

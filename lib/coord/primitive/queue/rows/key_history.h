@@ -20,7 +20,13 @@ void key_history_force(struct apply *apply, struct task *task);
 void key_history_add_copy(struct apply *apply, const struct task *original, struct task *copy);
 void key_history_leave(struct apply *apply, struct task *task);
 
-/* For a dead-letter copy, this concerns the key in its source queue. */
+struct key_position {
+    bool is_outdated;
+    uint64_t predecessor; /* The task with dedup=waiting that a claim of this one would outdate, or 0. */
+};
+
+/* For a dead-letter copy, these concern the key in its source queue. */
+struct key_position key_history_position(struct apply *apply, const struct task *task);
 bool task_is_outdated(struct apply *apply, const struct task *task);
 /* `tasks` is the number of tasks that have a key_order. */
 void key_history_check(struct apply *apply, uint64_t tasks);

@@ -67,12 +67,12 @@ static void tell_child(struct apply *apply, uint64_t parent, uint64_t state, uin
     CHECK(task_get(apply, id, &child));
     if (child.state != TASK_BLOCKED) return; /* It is terminal, and its edges will be deleted. */
     bool failed = task_has_failed(state);
-    if (failed && after_failed(apply, &child, state) == DEP_FAIL_HOLD && stays_held(apply, &child, parent))
-        return;
+    enum dep_fail effect = child.awaited == parent ? DEP_FAIL_RUN : after_failed(apply, &child, state);
+    if (failed && effect == DEP_FAIL_HOLD && stays_held(apply, &child, parent)) return;
     queue_load(&queue, apply, child.queue);
     if (task_is_overdue(apply, &child)) {
         task_end_if_overdue(&queue, &child);
-    } else if (failed && after_failed(apply, &child, state) == DEP_FAIL_CANCEL) {
+    } else if (failed && effect == DEP_FAIL_CANCEL) {
         task_cancel(&queue, &child, after_reason(apply, parent, state));
         note_cancelled(apply, parent, id);
     } else if (!failed || !must_wait_for(apply, parent)) {
