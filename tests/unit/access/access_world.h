@@ -68,11 +68,9 @@ static inline void add_user(struct coord_world *world, const char *name, unsigne
     EXPECT(OUTCOME_OK, NULL, "auth.begin", "{}");
     set_policy(world, name, rules);
     world->secret = secret(number);
-    if (ttl)
-        EXPECT(OUTCOME_CREATED, ADMIN, "token.create", "{'name':'%s','policies':['%s'],'ttl':%u}", name, name,
-               ttl);
-    else
-        EXPECT(OUTCOME_CREATED, ADMIN, "token.create", "{'name':'%s','policies':['%s']}", name, name);
+    char lifetime[32] = "";
+    if (ttl) snprintf(lifetime, sizeof lifetime, ",'ttl':%u", ttl);
+    EXPECT(OUTCOME_CREATED, ADMIN, "token.create", "{'name':'%s','policies':['%s']%s}", name, name, lifetime);
 }
 
 static inline void run_deferred(struct coord_world *world)
