@@ -179,6 +179,7 @@ static void check_inputs(const struct known_task *task, struct list list)
     const struct task_input *inputs = list.items;
     for (size_t i = 0; i < request->after_count; i++) {
         const struct known_task *parent = request->after[i];
+        if (request->forced && parent->deleted && parent->has_failed) continue;
         size_t at = 0;
         while (at < list.count && known_number(inputs[at].id) != parent->id) at++;
         PROMISE("own_inputs",

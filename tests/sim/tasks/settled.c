@@ -95,13 +95,22 @@ static bool lacks_key(const struct known_task *task)
     return false;
 }
 
+/* A dead task keeps no dependency that was dead when it became due for deletion. */
+static bool has_lost_dependency(const struct known_request *request)
+{
+    for (size_t i = 0; i < request->after_count; i++)
+        if (request->after[i]->deleted && request->after[i]->has_failed) return true;
+    return false;
+}
+
 static bool may_stay(const struct known_task *task, bool forced)
 {
     const struct known_request *request = task->request;
     if (task->state == TASK_BLOCKED) return lacks_dependency(request, true, 0);
     if (task->state != TASK_DEAD) return task_is_terminal(task->state);
     return lacks_dependency(request, false, 0) || lacks_key(task) ||
-           (!forced && (request->completed || is_past_deadline(request) || is_superseded(request)));
+           (!forced && (request->completed || is_past_deadline(request) || is_superseded(request) ||
+                        has_lost_dependency(request)));
 }
 
 void settled_check_end(bool forced)
