@@ -1,5 +1,7 @@
 // Requests to the public API of the node that served the page.
 
+import { identity } from "./identity.js";
+
 /** @typedef {any} Json A value from a response. */
 /** @typedef {string | {base64: string}} Bytes The API uses base64 for bytes that are not UTF-8. */
 /** @typedef {{[name: string]: Bytes | number | boolean | null | undefined}} Query */
@@ -16,17 +18,11 @@
 
 // The URL is relative, so the console works behind any path prefix.
 const BASE = new URL("../v1/", location.href).href;
-const TOKEN = `coordd token for ${BASE}`;
 const TIMEOUT_MS = 20_000;
 const DOT_SEGMENT = /(^|\/)\.\.?(\/|$)/;
 
 /** What the latest response reported about the node. `skew` is the node's clock minus the browser's clock. */
 export const node = { name: "", leader: "", skew: 0 };
-
-export const accessToken = () => sessionStorage.getItem(TOKEN) ?? "";
-
-/** @type {(token: string) => void} */
-export const setAccessToken = (token) => (token ? sessionStorage.setItem(TOKEN, token) : sessionStorage.removeItem(TOKEN));
 
 /** An error response, or with status 0, a failure that the console detected itself. */
 export class Problem extends Error {
@@ -123,7 +119,7 @@ export function curl(call) {
     ...(isPiped ? [printf(body ?? ""), "|"] : []),
     `curl ${call.method ? `-X ${call.method} ` : ""}${quote(BASE + withQuery(call.path, call.query))}`,
     ...(DOT_SEGMENT.test(call.path) ? ["--path-as-is"] : []),
-    ...(accessToken() ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
+    ...(identity.token ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
     ...headersOf(call).map(([name, value]) => `-H ${word(`${name}: ${value}`)}`),
     ...(body === undefined ? [] : [isPiped ? "--data-binary @-" : `--data-raw ${quote(body)}`]),
   ].join(" ");
@@ -146,17 +142,18 @@ async function problemOf(response) {
 
 /**
  * Sends a call and returns the response with its body unread. Throws a Problem if the call fails.
- * @type {(call: Call, accept: string, signal: AbortSignal) => Promise<Response>}
+ * @type {(call: Call, accept: string, abort: AbortSignal) => Promise<Response>}
  */
-export async function open(call, accept, signal) {
+export async function open(call, accept, abort) {
   if (DOT_SEGMENT.test(call.path)) {
     throw new Problem(0, "unsupported_name", 'A browser cannot address an object named "." or "..". Use curl --path-as-is.');
   }
   const headers = new Headers({ Accept: accept });
   // A browser sends each character of a header as one byte, so the text is converted to its UTF-8 bytes first.
   for (const [name, value] of headersOf(call)) headers.set(name, String.fromCharCode(...bytesOf(value)));
-  if (accessToken()) headers.set("Authorization", `Bearer ${accessToken()}`);
+  if (identity.token) headers.set("Authorization", `Bearer ${identity.token}`);
   if (call.idempotencyKey) headers.set("Idempotency-Key", call.idempotencyKey);
+  const signal = AbortSignal.any([abort, identity.requests.signal]);
   const options = { method: call.method, body: call.body, headers, signal, cache: /** @type {const} */ ("no-store") };
   const response = await fetch(BASE + withQuery(call.path, call.query), options).catch(unreachable);
   if (response.headers.has("Coord-Node")) {

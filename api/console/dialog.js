@@ -3,6 +3,7 @@
 import { Problem, asProblem, curl, hex, parse, send } from "./api.js";
 import { h, render, visible } from "./dom.js";
 import { code } from "./format.js";
+import { identity } from "./identity.js";
 import { banner, problem } from "./layout.js";
 import { health, refresh } from "./store.js";
 
@@ -144,11 +145,14 @@ function show(label, destructive, dialog) {
   element.showModal();
 }
 
+export const closeDialog = () => document.querySelector("dialog")?.close();
+
 /** @type {(destructive: boolean) => (label: string, missing: Obstacle, dialog: () => Dialog | Promise<Dialog>) => Content} */
 const button = (destructive) => (label, missing, dialog) => {
   const { stale, unreachable } = health();
   const obstacle = stale || unreachable ? "Actions are off until the cluster responds." : missing;
   async function onclick() {
+    const opener = identity;
     let described;
     try {
       described = await dialog();
@@ -156,7 +160,7 @@ const button = (destructive) => (label, missing, dialog) => {
       const failure = asProblem(error);
       described = { title: label, call: () => { throw failure; } };
     }
-    if (!document.querySelector("dialog")) show(label, destructive, described);
+    if (opener === identity && !document.querySelector("dialog")) show(label, destructive, described);
   }
   return h("button", { key: label, type: "button", class: destructive && "destructive", disabled: Boolean(obstacle), title: obstacle, onclick }, label);
 };

@@ -3,6 +3,7 @@
 import { at, send } from "./api.js";
 import { h } from "./dom.js";
 import { text } from "./format.js";
+import { identity } from "./identity.js";
 import { bytesParameter, href } from "./route.js";
 import { redraw } from "./store.js";
 import { LARGEST_PAGE } from "./table.js";
@@ -13,9 +14,6 @@ import { LARGEST_PAGE } from "./table.js";
 const LIMIT = 5;
 const QUEUES_SEARCHED = 50;
 const NAMED = [["lock", "name"], ["queue", "queue"], ["election", "name"], ["schedule", "schedule"], ["group", "group"]];
-
-/** @type {{matches: Match[] | null, remark: string, selected: number, search: number, timer: number}} */
-const state = { matches: null, remark: "", selected: 0, search: 0, timer: 0 };
 
 /**
  * A source that fails, for example because the token may not read it, contributes no matches.
@@ -66,21 +64,22 @@ async function find(prefix) {
 }
 
 function close() {
-  clearTimeout(state.timer);
-  Object.assign(state, { matches: null, search: state.search + 1 });
+  clearTimeout(identity.jump.timer);
+  Object.assign(identity.jump, { matches: null, search: identity.jump.search + 1 });
   redraw();
 }
 
 /** @type {(event: {target: HTMLInputElement}) => void} */
 function oninput({ target }) {
   close();
-  const { search } = state;
+  const { jump } = identity;
+  const { search } = jump;
   const typed = target.value.trim();
   if (!typed) return;
-  state.timer = setTimeout(async () => {
+  jump.timer = setTimeout(async () => {
     const matches = await find(typed);
     const remark = /^\d+$/.test(typed) ? `No match in the first ${QUEUES_SEARCHED} queues. Try QUEUE/${typed}.` : "No match. Try the start of the name.";
-    if (search === state.search) Object.assign(state, { matches, remark, selected: 0 });
+    if (search === jump.search) Object.assign(jump, { matches, remark, selected: 0 });
     redraw();
   }, 200);
 }
@@ -95,20 +94,20 @@ function choose(match) {
 
 /** @type {(event: KeyboardEvent) => void} */
 function onkeydown(event) {
-  const { matches, selected } = state;
+  const { matches, selected } = identity.jump;
   if (event.key === "Escape") close();
   if (!matches?.length) return;
   if (event.key === "Enter") choose(matches[selected]);
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (!step) return;
   event.preventDefault();
-  state.selected = (selected + step + matches.length) % matches.length;
-  document.getElementById(`match-${state.selected}`)?.scrollIntoView({ block: "nearest" });
+  identity.jump.selected = (selected + step + matches.length) % matches.length;
+  document.getElementById(`match-${identity.jump.selected}`)?.scrollIntoView({ block: "nearest" });
   redraw();
 }
 
 export function jumpBox() {
-  const { matches, selected } = state;
+  const { matches, selected } = identity.jump;
   const options = (matches ?? []).map((match, index) => {
     const attributes = { id: `match-${index}`, role: "option", "aria-selected": String(index === selected), onclick: () => choose(match) };
     return h("li", attributes, h("span.muted", {}, match.kind), " ", h("span.name", {}, match.label));
@@ -126,6 +125,6 @@ export function jumpBox() {
     box,
     h("kbd", { "aria-hidden": "true" }, "/"),
     h("ul.matches", { ...listbox, onmousedown: (event) => event.preventDefault() }, options),
-    matches?.length === 0 && h("p.matches.note", { role: "status" }, state.remark),
+    matches?.length === 0 && h("p.matches.note", { role: "status" }, identity.jump.remark),
   );
 }

@@ -3,6 +3,7 @@
 import { curl } from "./api.js";
 import { h } from "./dom.js";
 import { NONE, brief, code, copyButton, duration, number, time } from "./format.js";
+import { identity } from "./identity.js";
 import { changed, href, route } from "./route.js";
 
 /** @import {Call, Json, Problem} from "./api.js" */
@@ -94,8 +95,6 @@ export const tabLinks = (label, links) =>
 export const tabs = (parameter, current, labels) =>
   tabLinks(`Select the ${parameter}`, Object.entries(labels).map(([value, label]) => [label, changed({ [parameter]: value }), value === current]));
 
-let filterTimer = 0;
-
 /**
  * A text box that sets one parameter of the route while the user types.
  * @type {(parameter: string, label: string) => Content}
@@ -103,8 +102,8 @@ let filterTimer = 0;
 export function filter(parameter, label) {
   const { path, query } = route();
   const oninput = (/** @type {{target: HTMLInputElement}} */ { target }) => {
-    clearTimeout(filterTimer);
-    filterTimer = setTimeout(() => route().path === path && location.replace(changed({ [parameter]: target.value })), 200);
+    clearTimeout(identity.filterTimer);
+    identity.filterTimer = setTimeout(() => route().path === path && location.replace(changed({ [parameter]: target.value })), 200);
   };
   const value = query[parameter];
   return h("input", { key: parameter, type: "search", placeholder: label, "aria-label": label, spellcheck: "false", value, oninput });

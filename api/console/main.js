@@ -1,8 +1,10 @@
 // The frame around every page: navigation, the top bar, warnings about the connection, and signing in.
 
-import { accessToken, asProblem, node, setAccessToken } from "./api.js";
+import { asProblem, node } from "./api.js";
+import { closeDialog } from "./dialog.js";
 import { h, render } from "./dom.js";
 import { duration } from "./format.js";
+import { identity, resetIdentity, storeToken } from "./identity.js";
 import { jumpBox } from "./jump.js";
 import { banner, heading, note, problem } from "./layout.js";
 import { access } from "./pages/access.js";
@@ -19,10 +21,10 @@ import { TONES } from "./pages/problems.js";
 import { queues } from "./pages/queues.js";
 import { schedules } from "./pages/schedules.js";
 import { storage } from "./pages/storage.js";
-import { resetWatch, watch } from "./pages/watch.js";
+import { watch } from "./pages/watch.js";
 import { znodes } from "./pages/znodes.js";
 import { href, route } from "./route.js";
-import { drawNow, forget, health, polling, read, redraw, refresh, run } from "./store.js";
+import { drawNow, health, read, redraw, refresh, run } from "./store.js";
 
 /** @import {Json, Problem} from "./api.js" */
 /** @import {Content} from "./dom.js" */
@@ -48,16 +50,35 @@ const PAGES = [
 
 const focusMain = () => document.querySelector("main")?.focus({ preventScroll: true });
 
-/** @type {(token: string) => void} */
-function switchIdentity(token) {
-  setAccessToken(token);
-  resetWatch();
-  if (route().path === "sign-in") location.hash = href("");
-  forget();
+const app = /** @type {Element} */ (document.getElementById("app"));
+
+/** The elements are discarded too, because they hold typed text. */
+function forget() {
+  resetIdentity();
+  closeDialog();
+  render(app, null);
 }
 
-/** @type {(error?: Problem) => Content} */
-function signIn(error) {
+/**
+ * The route is kept only while signing in, so that a shared link leads to its page.
+ * @type {(token: string, rejection?: Problem) => void}
+ */
+function switchIdentity(token, rejection) {
+  const keepsRoute = (!identity.token || identity.isUntried) && route().path !== "sign-in";
+  history.replaceState(null, "", keepsRoute ? null : href(""));
+  storeToken(token);
+  forget();
+  Object.assign(identity, { isUntried: Boolean(token), rejection });
+  drawNow();
+}
+
+/** Marks an entry of the browser's history with its identity. An entry of an earlier identity leads to the overview instead. */
+function claimRoute() {
+  if (history.state !== identity.serial) history.replaceState(identity.serial, "", history.state === null ? null : href(""));
+}
+
+/** @type {() => Content} */
+function signIn() {
   const onsubmit = (/** @type {SubmitEvent} */ event) => {
     event.preventDefault();
     switchIdentity(String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("token")).trim());
@@ -69,7 +90,7 @@ function signIn(error) {
     h("h1", {}, "Sign in"),
     h("p.muted", {}, "The console has the rights of your access token. The token is kept in this tab until you close it."),
     h("div.field", {}, h("label", { for: "token" }, "Access token"), h("input", attributes)),
-    error && accessToken() ? h("div", { role: "alert" }, problem(error)) : null,
+    identity.rejection ? h("div", { role: "alert" }, problem(identity.rejection)) : null,
     h("button.primary", {}, "Sign in"),
   );
 }
@@ -78,8 +99,8 @@ function signIn(error) {
 function currentPage() {
   const [first, ...rest] = route().parts;
   const me = read("auth/me");
-  const hasNoRights = me.data && !me.data.all && !me.data.rules.length && !accessToken();
-  if (first === "sign-in" || me.error?.status === 401 || hasNoRights) return signIn(me.error);
+  const hasNoRights = me.data && !me.data.all && !me.data.rules.length && !identity.token;
+  if (first === "sign-in" || identity.rejection || me.error?.status === 401 || hasNoRights) return signIn();
   if (!me.time) return h("p.note.loading", {}, "Loading…");
   const page = PAGES.find(([path]) => path === first)?.[2];
   try {
@@ -101,8 +122,8 @@ function topBar(cluster) {
   const me = read("auth/me").data;
   const { ageMs } = health();
   const togglePause = () => {
-    polling.paused = !polling.paused;
-    if (!polling.paused) refresh();
+    identity.paused = !identity.paused;
+    if (!identity.paused) refresh();
     redraw();
   };
   const fact = (/** @type {string} */ label, /** @type {string | undefined} */ value) =>
@@ -117,10 +138,10 @@ function topBar(cluster) {
     h(
       "div.tools",
       {},
-      h("span.age", { class: polling.paused && "warn" }, ageMs >= 4000 ? `${duration(ageMs)} old` : polling.paused ? "Paused" : ageMs >= 0 && "Live"),
-      h("button", { onclick: togglePause }, polling.paused ? "Resume updates" : "Pause updates"),
-      accessToken() && h("button", { key: "out", onclick: () => switchIdentity("") }, "Sign out"),
-      !accessToken() && Boolean(me?.access_control) && h("a.button", { href: href("sign-in") }, "Sign in"),
+      h("span.age", { class: identity.paused && "warn" }, ageMs >= 4000 ? `${duration(ageMs)} old` : identity.paused ? "Paused" : ageMs >= 0 && "Live"),
+      h("button", { onclick: togglePause }, identity.paused ? "Resume updates" : "Pause updates"),
+      identity.token && h("button", { key: "out", onclick: () => switchIdentity("") }, "Sign out"),
+      !identity.token && Boolean(me?.access_control) && h("a.button", { href: href("sign-in") }, "Sign in"),
     ),
   );
 }
@@ -136,11 +157,15 @@ function connectionWarning() {
 }
 
 function draw() {
+  const me = read("auth/me");
+  if (identity.token && me.error?.status === 401) return switchIdentity("", me.error);
+  if (me.data) identity.isUntried = false;
+  claimRoute();
   const { path, parts } = route();
   const page = currentPage();
-  const cluster = read("auth/me").data && read("cluster").data;
+  const cluster = me.data && read("cluster").data;
   const links = PAGES.map(([to, label]) => h("a", { href: href(to), "aria-current": to === parts[0] && "page" }, label));
-  render(/** @type {Element} */ (document.getElementById("app")), [
+  render(app, [
     h(
       "nav.side",
       { "aria-label": "Pages" },
@@ -156,12 +181,20 @@ function draw() {
 }
 
 addEventListener("hashchange", ({ oldURL, newURL }) => {
+  identity.rejection = undefined;
   drawNow();
   const pathOf = (/** @type {string} */ url) => new URL(url).hash.split("?")[0];
   if (pathOf(oldURL) === pathOf(newURL)) return;
   document.querySelector(".links [aria-current]")?.scrollIntoView({ inline: "center" });
   scrollTo(0, 0);
   focusMain();
+});
+
+// A document that the browser restores from its back/forward cache may belong to an earlier identity.
+addEventListener("pageshow", ({ persisted }) => {
+  if (!persisted) return;
+  forget();
+  drawNow();
 });
 
 addEventListener("keydown", (event) => {

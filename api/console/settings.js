@@ -3,6 +3,7 @@
 import { Problem, send } from "./api.js";
 import { action, typedJson } from "./dialog.js";
 import { exactDuration } from "./format.js";
+import { identity } from "./identity.js";
 import { lacks } from "./rights.js";
 
 /** @import {Json} from "./api.js" */
@@ -12,16 +13,13 @@ import { lacks } from "./rights.js";
 /** The parameters whose name is not the response field's name without its unit. @type {{[field: string]: string}} */
 const PARAMETERS = { eject_ms: "eject_for", eject_max_ms: "eject_for_max" };
 
-/** @type {Promise<Json> | undefined} */
-let specification;
-
 /**
  * Returns the parameters of an operation. The specification is large, so it is loaded on first use. The form works without it.
  * @type {(operationId: string) => Promise<Json[]>}
  */
 async function parametersOf(operationId) {
-  specification ??= send({ path: "openapi.json" }).catch(() => (specification = undefined));
-  const operations = Object.values((await specification)?.data.paths ?? {}).flatMap((path) => Object.values(path));
+  identity.specification ??= send({ path: "openapi.json" }).catch(() => (identity.specification = undefined));
+  const operations = Object.values((await identity.specification)?.data.paths ?? {}).flatMap((path) => Object.values(path));
   return operations.find((operation) => operation.operationId === operationId)?.parameters ?? [];
 }
 

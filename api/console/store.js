@@ -1,6 +1,7 @@
 // Keeps the responses that the current page uses, and refreshes them in rounds. A page calls read() while it is drawn.
 
 import { asProblem, node, send, withQuery } from "./api.js";
+import { identity } from "./identity.js";
 
 /** @import {Call, Json, Problem, Query} from "./api.js" */
 /**
@@ -20,15 +21,9 @@ const HANG_MS = 7000;
 const FORBIDDEN_RETRY_MS = 60_000; // Nodes log and throttle rejected requests, so the console rarely repeats them.
 const LOCAL = /^(cluster|(stats|capacity|clients|slow-requests)$)/; // A node responds to these without a leader.
 
-/** @type {Map<string, Resource>} */
-let inView = new Map();
-/** @type {Map<string, Resource>} */
-let previous = new Map();
 let draw = () => {};
 let drawQueued = false;
 let leaderless = false;
-
-export const polling = { paused: false };
 
 /** Draws the page again soon. Several calls are combined. */
 export function redraw() {
@@ -41,7 +36,7 @@ export function redraw() {
 }
 
 export function drawNow() {
-  [previous, inView] = [inView, new Map()];
+  Object.assign(identity, { previous: identity.inView, inView: new Map() });
   draw();
 }
 
@@ -81,6 +76,7 @@ async function load(resource) {
  * @type {(path: string, query?: Query) => Resource}
  */
 export function read(path, query) {
+  const { inView, previous } = identity;
   const url = withQuery(path, query);
   const resource = inView.get(url) ?? previous.get(url) ?? { call: { path, query }, time: 0, version: 0 };
   if (!resource.version) load(resource);
@@ -88,23 +84,20 @@ export function read(path, query) {
   return resource;
 }
 
-/** Reloads everything in view. */
-export async function refresh() {
-  const due = [...inView.values()].filter(
+/** Reloads some resources, or everything in view. */
+export async function refresh(resources = [...identity.inView.values()]) {
+  const due = resources.filter(
     ({ error, time }) => time && (![401, 403].includes(error?.status ?? 0) || Date.now() - time > FORBIDDEN_RETRY_MS),
   );
   await Promise.all(due.map(load));
 }
 
-/** Discards all responses, because the identity has changed. */
-export function forget() {
-  inView.clear();
-  drawNow();
-}
+/** The token is checked even while updates are paused, so that a view does not outlast it. */
+const poll = () => document.hidden || refresh(identity.paused ? [read("auth/me")] : undefined);
 
 /** Summarizes the resources of the latest drawing. */
 export function health() {
-  const resources = [...previous.values(), ...inView.values()];
+  const resources = [...identity.previous.values(), ...identity.inView.values()];
   const times = resources.flatMap(({ dataTime }) => dataTime ?? []);
   return {
     unreachable: resources.some(({ error }) => error?.code === "unreachable"),
@@ -119,9 +112,9 @@ export async function run(drawPage) {
   draw = drawPage;
   drawNow();
   setInterval(redraw, 1000); // Relative times advance between rounds.
-  document.addEventListener("visibilitychange", () => document.hidden || polling.paused || refresh());
+  document.addEventListener("visibilitychange", poll);
   for (;;) {
     await new Promise((resolve) => setTimeout(resolve, ROUND_MS));
-    if (!document.hidden && !polling.paused) await refresh();
+    await poll();
   }
 }

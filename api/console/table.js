@@ -1,6 +1,7 @@
 // Tables, and lists that the server filters and returns by pages.
 
 import { h } from "./dom.js";
+import { identity } from "./identity.js";
 import { loaded, note } from "./layout.js";
 import { bytesFromRoute, bytesParameter, changed } from "./route.js";
 import { read, redraw } from "./store.js";
@@ -20,15 +21,12 @@ export const ID_WIDTH = 145, LEASE_WIDTH = 160;
 const FLEXIBLE_MIN_WIDTH = 150;
 const WIDE = 180;
 
-/** The chosen order of each table, by the heading of its first column. @type {Map<string, {title: string, sign: number}>} */
-const orders = new Map();
-
 /** @type {(id: string, column: Column) => Content} */
 function header(id, [title, width, , kind, sortBy]) {
-  const order = orders.get(id);
+  const order = identity.orders.get(id);
   const sign = order?.title === title ? order.sign : 0;
   const onclick = () => {
-    orders.set(id, { title, sign: [1, -1, 0][sign + 1] });
+    identity.orders.set(id, { title, sign: [1, -1, 0][sign + 1] });
     redraw();
   };
   const attributes = { scope: "col", class: kind, style: width ? `width:${width}px` : null, "aria-sort": ["descending", null, "ascending"][sign + 1] };
@@ -46,7 +44,7 @@ export function table(rows, key, columns, ifEmpty) {
   if (!rows.length) return typeof ifEmpty === "string" ? note(ifEmpty) : ifEmpty;
   const minWidth = columns.reduce((sum, [, width]) => sum + (width || FLEXIBLE_MIN_WIDTH), 0);
   const head = columns.map((column) => header(columns[0][0], column));
-  const order = orders.get(columns[0][0]);
+  const order = identity.orders.get(columns[0][0]);
   const sortBy = columns.find(([title]) => title === order?.title)?.[4];
   const sorted = order && sortBy ? rows.toSorted((a, b) => order.sign * (sortBy(a) - sortBy(b))) : rows;
   // On a phone, each row becomes a card. The style sheet then uses the labels, and gives wide cells a line of their own.

@@ -1,5 +1,6 @@
 """The console's files are small. They, the manual's script and the TypeScript library's build script pass tsc in strict mode."""
 
+import re
 import shutil
 import subprocess
 
@@ -12,7 +13,7 @@ CONSOLE = TOP / "api" / "console"
 SCRIPTS = {"deploy/manual/manual.js": ["--lib", "es2023,dom,dom.iterable"],
            "api/clients/typescript/build.mjs": ["--lib", "es2023", "--types", "node"]}
 STRICT = "--allowJs --checkJs --strict --noEmit --skipLibCheck --target es2023 --module es2022".split()
-SIZE_LIMIT = 213_000
+SIZE_LIMIT = 220_000
 
 # These are the versions that check the TypeScript library, so both share one installation.
 COMPILER = "@types/node@20.19.25", "typescript@7.1.2"
@@ -25,6 +26,12 @@ def run(command, directory):
 def test_the_console_is_smaller_than_its_limit():
     sizes = [path.stat().st_size for path in CONSOLE.rglob("*") if path.suffix in (".html", ".js", ".css", ".svg")]
     assert 0 < sum(sizes) < SIZE_LIMIT
+
+
+def test_only_the_identity_holds_what_a_user_has_seen() -> None:
+    variable = re.compile(r"^(?:export )?(?:let |const (?=[a-z]\w* = (?:new |\{|\[)))(\w+)", re.M)
+    found = {name for path in CONSOLE.rglob("*.js") for name in variable.findall(path.read_text())}
+    assert found == {"identity", "node", "leaderless", "draw", "drawQueued", "rendered"}
 
 
 def test_tsc_reports_only_a_planted_mistake(tmp_path):

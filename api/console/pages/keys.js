@@ -4,6 +4,7 @@ import { Problem, at, bytesOf, hex, parse, send } from "../api.js";
 import { action, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, code, copyButton, duration, name, number, plural, text } from "../format.js";
+import { identity } from "../identity.js";
 import { decodeKubernetes, isKubernetes, isSecret } from "../kubernetes.js";
 import { empty, facts, filter, heading, loaded, note, panel, tabs } from "../layout.js";
 import { hasPrefix, keyPath, lacks, lacksEverywhere, may, maySome } from "../rights.js";
@@ -19,10 +20,8 @@ import { leaseLink } from "./leases.js";
 const HEX_BYTES = 65_536;
 const DELETE_LIMIT = 10_000;
 
-/** The secret that the user has revealed. It is not part of the route, so a shared link does not reveal it. */
-let revealed = "";
 addEventListener("hashchange", () => {
-  if (text(bytesFromRoute("key")) !== revealed) revealed = "";
+  if (text(bytesFromRoute("key")) !== identity.revealed) identity.revealed = "";
 });
 
 /** @type {(path: string) => string} */
@@ -184,7 +183,7 @@ function page(key) {
   /** @type {(label: string, older: number | null) => Content} */
   const revisionLink = (label, older) => h("a.button", { key: label, href: href("keys", { ...bytesParameter("key", key), at: older }) }, label);
   const reveal = () => {
-    revealed = text(key);
+    identity.revealed = text(key);
     redraw();
   };
   const tools = [
@@ -206,7 +205,7 @@ function page(key) {
           "Expires in": duration(entry.expires_in_ms),
           "Guarded by": guardLink(key),
         }),
-        panel("Value", isSecret(key) && revealed !== text(key)
+        panel("Value", isSecret(key) && identity.revealed !== text(key)
           ? note("The value is hidden because it is a secret. ", h("button", { onclick: reveal }, "Reveal"))
           : [tabs("format", format, formats), formatted(value, format)]),
       ];

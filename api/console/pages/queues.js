@@ -4,6 +4,7 @@ import { asProblem, at, send } from "../api.js";
 import { action, destructiveAction, typedJson } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, now, number, plural, time } from "../format.js";
+import { identity } from "../identity.js";
 import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
 import { plot } from "../plot.js";
 import { lacks } from "../rights.js";
@@ -24,9 +25,6 @@ const UNSET_RETAIN_DEAD_MS = 14 * 24 * 60 * MINUTE;
 
 /** A queue is behind if its oldest ready task has waited this long. */
 export const BEHIND_MS = 30_000;
-
-/** The depths that this page has seen of the latest queue. @type {{queue: string, samples: Json[]}} */
-let depths = { queue: "", samples: [] };
 
 /** @type {(word: string) => string} */
 const capitalized = (word) => word[0].toUpperCase() + word.slice(1);
@@ -183,7 +181,8 @@ function plots(queue, seenAt, minutes) {
   const to = now();
   const scale = { from: to - PLOTTED_MS, to, gapMs: MINUTE, format: number };
   const sampleTime = Math.round(to - (Date.now() - seenAt));
-  if (depths.queue !== queue.queue) depths = { queue: queue.queue, samples: [] };
+  const { depths } = identity;
+  if (depths.queue !== queue.queue) Object.assign(depths, { queue: queue.queue, samples: [] });
   if (depths.samples.at(-1)?.seenAt !== seenAt) {
     depths.samples = [...depths.samples.filter((sample) => sample.time >= scale.from), { ...queue, seenAt, time: sampleTime }];
   }

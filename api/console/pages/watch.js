@@ -3,10 +3,11 @@
 import { asProblem, open, parse } from "../api.js";
 import { h } from "../dom.js";
 import { badge, brief, name, number, objectLink } from "../format.js";
+import { identity } from "../identity.js";
 import { isSecret } from "../kubernetes.js";
 import { banner, empty, filter, heading, note, panel, problem } from "../layout.js";
 import { route } from "../route.js";
-import { ROUND_MS, polling, redraw } from "../store.js";
+import { ROUND_MS, redraw } from "../store.js";
 import { ID_WIDTH, table } from "../table.js";
 
 /** @import {Json, Problem} from "../api.js" */
@@ -29,15 +30,8 @@ const DRAW_MS = 250;
 // A browser has six connections to a host for all its tabs. The stream is reopened at this interval, so that other tabs get a turn.
 const STREAM_MS = 3000;
 
-/** @type {Session} */
-let session = { id: "", events: [], received: 0 };
-
-export function resetWatch() {
-  session = { id: "", events: [], received: 0 };
-}
-
 /** @type {(own: Session) => boolean} */
-const isWanted = (own) => own === session && route().path === "watch" && !document.hidden && !own.paused && !polling.paused;
+const isWanted = (own) => own === identity.watch && route().path === "watch" && !document.hidden && !own.paused && !identity.paused;
 
 /**
  * Reads one stream. Events are kept only when their revision is complete, so that resuming neither loses nor repeats one.
@@ -97,7 +91,7 @@ async function follow(own, query) {
 }
 
 function save() {
-  const lines = session.events.toReversed().map(({ event }) => `${JSON.stringify(event)}\n`);
+  const lines = identity.watch.events.toReversed().map(({ event }) => `${JSON.stringify(event)}\n`);
   const url = URL.createObjectURL(new Blob(lines, { type: "application/x-ndjson" }));
   Object.assign(document.createElement("a"), { href: url, download: "coordd-events.ndjson" }).click();
   URL.revokeObjectURL(url);
@@ -107,7 +101,8 @@ function save() {
 export function watch() {
   const { prefix, types, since } = route().query;
   const id = JSON.stringify([prefix, types, since]);
-  if (session.id !== id) session = { id, events: [], received: 0, since, pausesWhenFull: since?.includes("T") };
+  if (identity.watch.id !== id) identity.watch = { id, events: [], received: 0, since, pausesWhenFull: since?.includes("T") };
+  const session = identity.watch;
   if (!session.running) follow(session, { prefix, types });
   const { events, paused, gap, error } = session;
   const togglePause = () => {
