@@ -2,21 +2,9 @@
 
 import assert from "node:assert/strict";
 import { addDeadTask } from "./data.js";
-import { act, click, panel, see, submit } from "./steps.js";
+import { act, click, loseResponse, onNextWrite, panel, see, submit } from "./steps.js";
 
 const Reason = "a test";
-
-/** Passes the page's next write to `handle`, which decides what becomes of it. */
-async function onNextWrite(page, handle) {
-  const intercept = async (route) => {
-    if (route.request().method() === "GET") return route.fallback();
-    await handle(route);
-    return page.unroute(/\/v1\//, intercept);
-  };
-  await page.route(/\/v1\//, intercept);
-}
-
-const loseResponse = (route) => route.fetch().then(() => route.abort());
 
 /** Submits an action, and runs `change` after the console's own check but before the write reaches the node. */
 async function race(t, route, label, fields, change) {

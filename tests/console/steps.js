@@ -31,3 +31,15 @@ export async function act(page, label, fields, scope = page.locator("main")) {
   await page.waitForFunction(() => !document.querySelector("dialog :is(.primary, .danger)"));
   if (await page.locator("dialog[open]").count()) await click(page, "Close");
 }
+
+/** Passes the page's next write to `handle`, which decides what becomes of it. */
+export async function onNextWrite(page, handle) {
+  const intercept = async (route) => {
+    if (route.request().method() === "GET") return route.fallback();
+    await handle(route);
+    return page.unroute(/\/v1\//, intercept);
+  };
+  await page.route(/\/v1\//, intercept);
+}
+
+export const loseResponse = (route) => route.fetch().then(() => route.abort());
