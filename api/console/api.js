@@ -134,7 +134,7 @@ function unreachable(error) {
 async function problemOf(response) {
   const body = await response.json().catch(() => null);
   const refused = body?.code === "txn_refused" && body.refused[0];
-  if (refused) return new Problem(response.status, refused.code, `The step ${refused.op} failed, so nothing was done. Check the current state.`);
+  if (refused) return new Problem(response.status, refused.code, `The step ${refused.op} failed.`);
   if (body?.code) return new Problem(response.status, body.code, body.detail ?? body.title);
   // Only a proxy responds without a problem document.
   return new Problem(response.status, response.status >= 500 ? "unreachable" : "error", `The response was HTTP ${response.status}.`);

@@ -26,6 +26,7 @@ import { health, refresh } from "./store.js";
  * @property {string} title Names the object.
  * @property {Content} [text] Explains the consequences.
  * @property {string | false} [condition] What the server requires of this user, if the console cannot check it in advance.
+ * @property {string} [conflict] Explains a failed precondition that does not mean that the object has changed.
  * @property {Field[]} [fields]
  * @property {string} [typed] A name that the user must type to confirm.
  * @property {(values: Values) => Call} call
@@ -33,20 +34,21 @@ import { health, refresh } from "./store.js";
  * @property {(data: Json) => Content} [result] Stays on the screen after the action has succeeded.
  */
 
-const CONFLICT = "Another client has changed this in the meantime, so nothing was done. Close the dialog to see the current state.";
+const CONFLICT = "The request no longer matches the object, so nothing was done. Close the dialog to see the current state.";
 const UNCERTAIN = "An attempt got no definite response, so the action may have been applied. Submitting it again does not apply it twice.";
 const DENIED = "You lack a right that this request needs, so it changed nothing.";
 const GUARDED = "A guard protects a key, and the console does not write with the fencing token of another client. The request changed nothing.";
 
-const changed = () => new Problem(0, "changed", "This has changed since it was shown, so nothing was done. Close the dialog and check it again.");
+// No error claims that nothing was done. Only the dialog knows whether an earlier attempt may have been applied.
+const changed = () => new Problem(0, "changed", "This has changed since it was shown.");
 
 /** @type {(error: Problem) => boolean} */
 const leavesOutcomeUnknown = ({ status, code }) => [500, 504].includes(status) || ["unreachable", "duplicate_in_flight"].includes(code);
 
-/** @type {(error: Problem) => string | false} */
-function adviceFor({ status, code, progress }) {
+/** @type {(error: Problem, conflict?: string) => string | false} */
+function adviceFor({ status, code, progress }, conflict = CONFLICT) {
   if (progress) return progress;
-  if (status === 412 || ["stale_token", "member_fenced"].includes(code)) return CONFLICT;
+  if (status === 412 || ["changed", "stale_token", "member_fenced", "out_of_bounds"].includes(code)) return conflict;
   if (["forbidden", "unauthenticated"].includes(code)) return DENIED;
   return code === "guarded" && GUARDED;
 }
@@ -124,7 +126,7 @@ function show(label, destructive, dialog) {
     const isSent = state.busy || state.uncertain;
     const close = h("button", { key: "close", type: "button", onclick: () => element.close() }, state.result || isSent ? "Close" : "Cancel");
     const disabled = state.busy || (Boolean(dialog.typed) && visible(values.typed) !== visible(dialog.typed ?? ""));
-    const advice = state.uncertain ? UNCERTAIN : state.error && adviceFor(state.error);
+    const advice = state.error && (state.uncertain ? `${state.error.progress} ${UNCERTAIN}` : adviceFor(state.error, dialog.conflict));
     const form = [
       dialog.text ? h("div.text", {}, dialog.text) : null,
       dialog.condition ? banner("warn", "This request may be denied.", dialog.condition) : null,

@@ -4,6 +4,7 @@ import { at } from "./api.js";
 import { h } from "./dom.js";
 import { name } from "./format.js";
 import { note } from "./layout.js";
+import { readsAll } from "./rights.js";
 import { href } from "./route.js";
 
 /** @import {Json} from "./api.js" */
@@ -169,7 +170,7 @@ export function waitForGraph(locks, focus) {
   const vertices = build(locks);
   arrange(vertices);
   const parts = components(vertices).filter((part) => !focus || part.some(({ isLock, label }) => isLock && label === focus));
-  if (!parts.length) return note("No client is waiting for a lock.");
+  if (!parts.length) return note(readsAll("locks") ? "No client is waiting for a lock." : "The locks that you may read have no waiters.");
   // If a part is too large to draw, the clients that only wait are the first to be left out.
   const onlyWaits = (/** @type {Vertex} */ { isLock, leases }) => Number(!isLock && !leases.size);
   let room = PICTURE_VERTICES;

@@ -30,6 +30,8 @@ const create = () => ({
   revealed: "",
   /** The depths that have been seen of the latest queue. @type {{queue: string, samples: Json[]}} */
   depths: { queue: "", samples: [] },
+  /** The latest search for a task that was not in the queue of its route. @type {{missing?: object, isOver?: boolean}} */
+  taskSearch: {},
   /** @type {import("./pages/watch.js").Session} */
   watch: { id: "", events: [], received: 0 },
 });

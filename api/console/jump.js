@@ -28,7 +28,7 @@ const list = async (path, field, query) => (await get(path, { limit: LIMIT, ...q
  * The API finds a task only in a given queue, so a bare ID is looked up in each of the first queues.
  * @type {(typed: string) => Promise<Match[]>}
  */
-async function findTasks(typed) {
+export async function findTasks(typed) {
   const [, given, id] = /^(?:(.+)\/)?(\d+)$/.exec(typed) ?? [];
   if (!id) return [];
   const queues = given ? [given] : (await list("queues", "queues", { limit: QUEUES_SEARCHED })).map(({ queue }) => queue);

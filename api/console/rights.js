@@ -40,6 +40,12 @@ export const may = (right, path) => hasRule(right, (rule) => covers(rule, raw(pa
  */
 export const maySome = (right, prefix) => hasRule(right, (rule) => covers(rule, `${raw(prefix)}*`) || rule.startsWith(raw(prefix)));
 
+/**
+ * The server omits what the user may not read, so an empty list proves nothing unless this is true.
+ * @type {(kind: string, prefix?: string) => boolean}
+ */
+export const readsAll = (kind, prefix = "") => may("read", `/${kind}/${prefix}*`);
+
 /** @type {(right: string, path: Bytes) => Obstacle} */
 export const lacks = (right, path) => !may(right, path) && `Requires ${right} on ${text(path)}.`;
 

@@ -3,6 +3,7 @@
 import { h } from "./dom.js";
 import { identity } from "./identity.js";
 import { loaded, note } from "./layout.js";
+import { readsAll } from "./rights.js";
 import { bytesFromRoute, bytesParameter, changed } from "./route.js";
 import { read, redraw } from "./store.js";
 
@@ -65,8 +66,13 @@ export function paged(path, query, show) {
   const resource = read(path, { limit: PAGE_SIZE, ...query, cursor });
   const following = resource.data?.cursor;
   const next = following ? h("a.button", { key: "next", href: changed(bytesParameter("cursor", following)) }, "Next page") : null;
-  // A filtered request inspects a limited number of objects, so it can return an empty page that is not the last.
-  const isGap = next && !Object.values(resource.data).some((value) => Array.isArray(value) && value.length);
-  const rows = isGap ? note("This page has no match, but the next page may have one.") : loaded(resource, show);
+  const rows = loaded(resource, (data) => {
+    if (Object.values(data).some((value) => Array.isArray(value) && value.length)) return show(data);
+    // A filtered request inspects a limited number of objects, so it can return an empty page that is not the last.
+    if (next) return note("This page has no match, but the next page may have one.");
+    if (cursor) return note("There are no further matches.");
+    const mayHide = "prefix" in query && !readsAll(path, typeof query.prefix === "string" ? query.prefix : "");
+    return mayHide ? note("There is no match among the objects that you may read.") : show(data);
+  });
   return [rows, (first || next) && h("footer.tools", {}, first, next)];
 }

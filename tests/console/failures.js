@@ -110,6 +110,7 @@ export async function pagesSurviveTheLossOfTheLeaderAndOfTheQuorum(t) {
 
   await t.cluster("kill9", third);
   await see(overview, ".banner.bad", "The cluster has no leader", "Actions are off");
+  await see(overview, `${panel("Nodes")} tr`, survivor, "cannot spare a running node");
   await t.screenshot(overview, "no-quorum");
   const page = await t.newTab("keys?key=app%2Fconfig", { base: t.nodes[survivor] });
   await see(page, "main", "The cluster has no leader", "debug");

@@ -40,10 +40,13 @@ function list() {
   return [heading("Groups"), panel("By name", rows, filter("prefix", "Name prefix"))];
 }
 
+/** @type {(member: Json) => boolean} */
+const hasDeparted = ({ state }) => ["failed", "left"].includes(state);
+
 /** @type {(group: string, member: Json) => Content} */
 function memberActions(group, member) {
   const { id, state, token, sticky } = member;
-  const departed = ["failed", "left"].includes(state);
+  const departed = hasDeparted(member);
   if (departed && !sticky) return null;
   const [path, url, undo] = [`/groups/${group}/members/${id}`, at`groups/${group}/members/${id}`, sticky || state === "draining"];
   // Without `manage`, an identity can drain its own members. The API does not report which identity a member belongs to.
@@ -72,7 +75,7 @@ function membersPanel(group) {
       ["State", 160, (member) => [badge(member.state), member.breaker === "open" && [" ", badge("ejected")], member.sticky && [" ", badge("sticky")]]],
       ["Since", 120, (member) => time(member.since)],
       ["Health", members.some((/** @type {Json} */ member) => member.health_reason) ? 0 : 76,
-        (member) => [badge(member.health), member.health_reason && [" ", name(member.health_reason)]]],
+        (member) => (hasDeparted(member) ? NONE : [badge(member.health), member.health_reason && [" ", name(member.health_reason)]])],
       ["Zone", 110, (member) => name(member.zone)],
       ["Address", 0, (member) => name(member.address)],
       ["Version", 84, (member) => name(member.version)],

@@ -61,6 +61,7 @@ const create = (folder) =>
   action("New key", lacksEverywhere("use", `/kv/${folder}`) || (folder !== "" && guarded(folder)), () => ({
     title: "Create a key",
     text: "If the key already exists, nothing happens.",
+    conflict: "This key already exists, so nothing was done. To change its value, open the key and click Edit.",
     fields: [{ name: "key", label: "Key", value: folder, required: true }, { name: "value", label: "Value", multiline: true }],
     call: ({ key, value }) => ({ method: "PUT", path: at`kv/${key}`, query: { if_none_match: true }, body: value }),
   }));
@@ -80,7 +81,7 @@ const deletePrefix = (prefix) =>
       call: () => ({ method: "DELETE", path: "kv", query: { prefix, limit: Math.max(1, Math.min(total, DELETE_LIMIT)) } }),
       async perform(call) {
         if ((await countKeys()) > total) {
-          throw new Problem(0, "changed", "Keys have been added since they were counted, so nothing was deleted.");
+          throw new Problem(0, "changed", "Keys have been added since they were counted.");
         }
         return (await send(call)).data;
       },

@@ -42,7 +42,8 @@ const setNumber = (kind, field, set) => (item) =>
       { name: "ttl", label: "TTL", value: remainingTtl(item), hint: "For example, 1h. If it is empty, the object never expires." },
     ],
     call: (values) => set(item, values),
-    perform: ifUnchanged(at`${kind}/${item.name}`, item, (current) => current[field]),
+    // The transaction of a counter contains the check, so a retry can get the stored response.
+    perform: set === setCounter ? undefined : ifUnchanged(at`${kind}/${item.name}`, item, (current) => current[field]),
   }));
 
 /** @type {(item: Json) => Content} */

@@ -6,7 +6,7 @@ import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, latency, name, now, number, plural, size, time } from "../format.js";
 import { facts, heading, loaded, note, panel } from "../layout.js";
 import { plot } from "../plot.js";
-import { lacks, maySome } from "../rights.js";
+import { lacks, maySome, readsAll } from "../rights.js";
 import { href } from "../route.js";
 import { read } from "../store.js";
 import { LARGEST_PAGE, table } from "../table.js";
@@ -31,8 +31,9 @@ function memberHealth({ healthy, problem, link, disk, down_since }) {
   return healthy ? ["healthy ", /low|slow/.test(disk) && badge(`disk ${disk}`, "warn")] : NONE;
 }
 
-/** @type {(member: Json) => Content} */
-function canStop(member) {
+/** Only a leader can compute the verdict. @type {(cluster: Json, member: Json) => Content} */
+function canStop(cluster, member) {
+  if (!cluster.leader) return [badge("no", "warn"), " Without a leader, the cluster cannot spare a running node."];
   const { data, error } = read("cluster/can-stop", { node: member.name });
   if (!data) return error ? h("span.muted", { title: error.message }, "unknown") : h("span.loading", {}, "…");
   return data.can_stop ? "yes" : h("span", { title: data.reason }, badge("no", "warn"), " ", data.reason);
@@ -56,7 +57,7 @@ const nodes = (cluster) =>
     ["Free disk", 85, (member) => size(member.disk_free_bytes), "number"],
     ["Lag", 70, ({ lag }) => (lag === null ? NONE : count(lag)), "number"],
     ["Version", 80, (member) => name(member.version)],
-    ["Safe to stop", 0, canStop, "wrap"],
+    ["Safe to stop", 0, (member) => canStop(cluster, member), "wrap"],
     ["Actions", 130, transfer, "actions"],
   ], "This node does not know the members yet.");
 
@@ -142,12 +143,15 @@ function attention({ queues, locks, groups, at_least, queues_omitted = 0, locks_
   }
   const omitted = queues_omitted + locks_omitted + groups_omitted;
   const isPartial = Boolean(breakers?.cursor) || ["queues", "groups", "contended_locks"].some((kind) => at_least.includes(kind));
+  const hidden = ["queues", "locks", "groups", "breakers"].filter((kind) => !readsAll(kind));
+  const allClear = "No queue is behind or has dead tasks, no client waits for a lock, and no group member is down.";
   return [
     table(findings.toSorted((a, b) => b.severe - a.severe), (row) => [row.path, row.state], [
       ["Problem", 120, (row) => badge(row.state, row.severe ? "bad" : "warn")],
       ["Object", 220, (row) => [h("span.muted", {}, `${row.kind} `), name(row.object, target(row))]],
       ["Details", 0, (row) => h("a.quiet", { href: target(row), title: row.text }, row.text)],
-    ], "No queue is behind or has dead tasks, no client waits for a lock, and no group member is down."),
+    ], hidden.length || isPartial || omitted ? "The objects that could be inspected need no attention." : allClear),
+    hidden.length > 0 && note(`You may not read all ${hidden.join(", ")}. This page omits those that you may not read.`),
     omitted > 0 && note(`And ${number(omitted)} more, on the pages of the queues, locks and groups.`),
     isPartial && note("The cluster has too many objects to inspect all of them here. Their own pages show the rest."),
   ];

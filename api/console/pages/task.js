@@ -4,11 +4,13 @@ import { at } from "../api.js";
 import { action, destructiveAction, ifUnchanged } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, code, duration, json, name, time } from "../format.js";
+import { identity } from "../identity.js";
+import { findTasks } from "../jump.js";
 import { columns, each, facts, loaded, objectHeading, panel } from "../layout.js";
 import { waitFact } from "../next_grant.js";
 import { lacks } from "../rights.js";
 import { href } from "../route.js";
-import { read } from "../store.js";
+import { read, redraw } from "../store.js";
 import { table } from "../table.js";
 import { leaseLink } from "./leases.js";
 
@@ -103,7 +105,8 @@ const details = (task) => [
     State: [badge(task.state), task.cancel_requested && task.state === "claimed" && [" ", badge("cancelling", "warn")]],
     Since: time(task.since),
     Enqueued: time(task.enqueued_at),
-    Attempts: `${task.attempts} of ${task.max_attempts}`,
+    Attempts: task.attempts,
+    "Retry budget used": `${task.failures + task.losses} of ${task.max_attempts}`,
     Priority: task.priority,
     ...(task.dead_reason && { "Cause of death": task.dead_reason }),
     ...(task.cancel_reason && { "Reason for cancelling": task.cancel_reason }),
@@ -133,9 +136,30 @@ const details = (task) => [
     panel(`Dependencies (${task.needs} unfinished)`, h("ul.sentences", {}, each(task.after, (other) => h("li", {}, taskLink(task.queue, other))))),
 ];
 
+/**
+ * A schedule does not record the queues of its earlier runs, so a link can name the wrong queue. IDs are unique across queues.
+ * Returns whether the search is still in progress.
+ * @type {(missing: import("../store.js").Resource, id: string) => boolean}
+ */
+function searchOtherQueues(missing, id) {
+  if (identity.taskSearch.missing !== missing) {
+    const search = (identity.taskSearch = { missing, isOver: false });
+    findTasks(id).then(([match]) => {
+      if (match && [...identity.inView.values()].includes(missing)) location.replace(match.target);
+      search.isOver = true;
+      redraw();
+    });
+  }
+  return !identity.taskSearch.isOver;
+}
+
 /** @type {(queue: string, id: string) => Content} */
 export function task(queue, id) {
   const resource = read(at`queues/${queue}/tasks/${id}`);
   const tools = resource.data ? actions(resource.data) : null;
-  return [objectHeading([["Queues", "queues"], [queue, at`queues/${queue}`], ["tasks", at`queues/${queue}`]], id, tools), loaded(resource, details)];
+  const isSearching = resource.error?.status === 404 && searchOtherQueues(resource, id);
+  return [
+    objectHeading([["Queues", "queues"], [queue, at`queues/${queue}`], ["tasks", at`queues/${queue}`]], id, tools),
+    isSearching ? h("p.note.loading", {}, "Searching the other queues…") : loaded(resource, details),
+  ];
 }
