@@ -19,6 +19,12 @@ const PICTURE_VERTICES = 40;
 const LISTED_CLIENTS = 5;
 
 /**
+ * A `coordd lock` that runs inside others has the metadata "nested in LEASE:PATH LEASE:PATH".
+ * @type {(waiter: Json) => string[]}
+ */
+const enclosingLeases = ({ meta }) => (typeof meta === "string" && meta.startsWith("nested in ") && meta.match(/(?<= )\w+(?=:)/g)) || [];
+
+/**
  * Builds the graph. Leases with the same owner are one vertex, because a client may use a separate lease for each lock.
  * @type {(locks: ContendedLock[]) => Vertex[]}
  */
@@ -34,6 +40,7 @@ function build(locks) {
   /** @type {(party: Json, fallback: string) => Vertex} */
   const client = ({ owner, lease }, fallback) =>
     vertex(false, owner || lease || "(no owner)", owner ? href("leases", { prefix: owner }) : lease ? href(at`leases/${lease}`) : fallback);
+  const holderOf = new Map(locks.flatMap(({ holders }) => holders).map((holder) => [holder.lease, holder]));
   for (const { name, holders, waiters } of locks) {
     const lock = vertex(true, name, href(at`locks/${name}`));
     for (const holder of holders) {
@@ -41,7 +48,9 @@ function build(locks) {
       to.leases.add(holder.lease);
       lock.out.push({ from: lock, to });
     }
-    for (const waiter of waiters) {
+    // The holders that enclose a waiter cannot finish before it, so they wait for this lock too.
+    const enclosing = waiters.flatMap(enclosingLeases).flatMap((lease) => holderOf.get(lease) ?? []);
+    for (const waiter of [...enclosing, ...waiters]) {
       const from = client(waiter, href(at`locks/${name}`, { waiter: waiter.position }));
       if (!from.out.some(({ to }) => to === lock)) from.out.push({ from, to: lock, lease: waiter.lease });
     }
@@ -183,7 +192,7 @@ export function waitForGraph(locks, focus) {
     picture(drawn),
     h("ul.sentences", {}, parts.map(sentences)),
     note(
-      "Arrows lead from waiter to lock to holder. They are dashed if an owner holds and waits with different leases.",
+      "Arrows lead from waiter to lock to holder, and follow nested locks. They are dashed if an owner holds and waits with different leases.",
       drawn.flat().length < parts.flat().length && " The picture shows only a part of the graph.",
     ),
   ];

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -10,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.cluster import STEADY, Cluster, free_ports
-from tests.support.node import Node
+from tests.support.node import Node, binary
 from tests.support.npm import npm_install
 from tests.support.small_disk import fill, small_disk  # noqa: F401
 from tests.zookeeper.client import Client
@@ -19,7 +20,7 @@ from tests.zookeeper.wire import Mode, create
 HERE = Path(__file__).resolve().parent
 # The last case of the last module restarts nodes.
 MODULES = ("questions.js", "incidents.js", "actions.js", "races.js", "text.js", "appearance.js", "rights.js", "manual.js",
-           "identities.js", "messages.js", "failures.js")
+           "identities.js", "messages.js", "waits.js", "failures.js")
 ADMIN_TOKEN = "the-admin-token-of-the-console-tests"
 
 
@@ -47,6 +48,12 @@ class Stage(contextlib.ExitStack):
         client = self.enter_context(Client(self.zookeeper_port, 600_000))
         client.call(create(parent))
         client.call(create(f"{parent}/{name}", data.encode(), mode=Mode.EPHEMERAL))
+
+    def nest_locks(self, endpoint: str, outer: str, inner: str) -> None:
+        lock = [binary(), "lock", "--endpoints", endpoint, "--ttl", "10m"]
+        command = [*lock, outer, "--", *lock, inner, "--", "true"]
+        environment = os.environ | {"COORDD_ACCESS_TOKEN": ADMIN_TOKEN}
+        self.callback(self.enter_context(subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL)).terminate)
 
     def fill_disk(self):
         fill(self.disk)

@@ -19,13 +19,17 @@ import { leaseLink, ownerLink } from "./leases.js";
 /** @type {(lock: Json) => Content} */
 const modeOf = ({ mode, next_grant_in_ms }) => (mode ? badge(mode, "accent") : next_grant_in_ms ? badge("revoking") : badge("free", ""));
 
-/** @type {(focus?: string) => Content} */
+/** The lock in `focus` is always part of the graph, even if the list ends before it. @type {(focus?: Json) => Content} */
 function graphPanel(focus) {
   const contended = read("locks", { waiting: true, limit: PAGE_SIZE });
-  const graph = loaded(contended, ({ locks, cursor }) => [
-    waitForGraph(locks.map((/** @type {Json} */ lock) => ({ name: lock.name, holders: lock.holder_list ?? [], waiters: lock.waiter_list })), focus),
-    cursor && note(`The graph covers the first ${PAGE_SIZE} locks that have waiters.`),
-  ]);
+  const graph = loaded(contended, ({ locks, cursor }) => {
+    /** @type {Json[]} */
+    const listed = locks.map((/** @type {Json} */ lock) => ({ name: lock.name, holders: lock.holder_list ?? [], waiters: lock.waiter_list }));
+    return [
+      waitForGraph(focus && !listed.some((lock) => lock.name === focus.name) ? [focus, ...listed] : listed, focus?.name),
+      cursor && note(`The graph follows only the first ${PAGE_SIZE} locks that have waiters.`),
+    ];
+  });
   return panel("Who waits for whom", graph);
 }
 
@@ -131,7 +135,7 @@ const details = (lock) => [
     ["Priority", 100, (waiter) => waiter.priority, "number"],
     ["Metadata", 0, (waiter) => brief(waiter.meta)],
   ], "No client is waiting.")),
-  lock.waiter_count > 0 && graphPanel(lock.name),
+  lock.waiter_count > 0 && graphPanel(lock),
   historyPanel(lock.history, "Owner", "owner"),
 ];
 
