@@ -19,6 +19,7 @@ import { identity } from "./identity.js";
 // The URL is relative, so the console works behind any path prefix.
 const BASE = new URL("../v1/", location.href).href;
 const TIMEOUT_MS = 20_000;
+const INLINE_BODY_MAX = 10_000; // A longer command would slow down typing, because each key changes it.
 const DOT_SEGMENT = /(^|\/)\.\.?(\/|$)/;
 
 /** What the latest response reported about the node. `skew` is the node's clock minus the browser's clock. */
@@ -112,7 +113,8 @@ function printf(text) {
  * @type {(call: Call) => string}
  */
 export function curl(call) {
-  const { body } = call;
+  const isLarge = (call.body?.length ?? 0) > INLINE_BODY_MAX;
+  const body = isLarge ? undefined : call.body;
   const isPiped = UNSAFE_TO_PASTE.test(body ?? "");
   const word = (/** @type {string} */ text) => (UNSAFE_TO_PASTE.test(text) ? `"$(${printf(text)})"` : quote(text));
   return [
@@ -122,6 +124,7 @@ export function curl(call) {
     ...(identity.token ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
     ...headersOf(call).map(([name, value]) => `-H ${word(`${name}: ${value}`)}`),
     ...(body === undefined ? [] : [isPiped ? "--data-binary @-" : `--data-raw ${quote(body)}`]),
+    ...(isLarge ? ["--data-binary @FILE"] : []),
   ].join(" ");
 }
 

@@ -154,7 +154,7 @@ const button = (destructive) => (label, missing, dialog) => {
   const { stale, unreachable } = health();
   const obstacle = stale || unreachable ? "Actions are off until the cluster responds." : missing;
   async function onclick() {
-    const opener = identity;
+    const [opener, { hash }] = [identity, location];
     let described;
     try {
       described = await dialog();
@@ -162,7 +162,7 @@ const button = (destructive) => (label, missing, dialog) => {
       const failure = asProblem(error);
       described = { title: label, call: () => { throw failure; } };
     }
-    if (opener === identity && !document.querySelector("dialog")) show(label, destructive, described);
+    if (opener === identity && hash === location.hash && !document.querySelector("dialog")) show(label, destructive, described);
   }
   return h("button", { key: label, type: "button", class: destructive && "destructive", disabled: Boolean(obstacle), title: obstacle, onclick }, label);
 };

@@ -182,6 +182,7 @@ function draw() {
 
 addEventListener("hashchange", ({ oldURL, newURL }) => {
   identity.rejection = undefined;
+  closeDialog();
   drawNow();
   const pathOf = (/** @type {string} */ url) => new URL(url).hash.split("?")[0];
   if (pathOf(oldURL) === pathOf(newURL)) return;

@@ -20,7 +20,7 @@ from tests.zookeeper.wire import Mode, create
 HERE = Path(__file__).resolve().parent
 # The last case of the last module restarts nodes.
 MODULES = ("questions.js", "incidents.js", "actions.js", "races.js", "text.js", "appearance.js", "rights.js", "manual.js",
-           "identities.js", "messages.js", "waits.js", "failures.js")
+           "identities.js", "messages.js", "waits.js", "dialogs.js", "failures.js")
 ADMIN_TOKEN = "the-admin-token-of-the-console-tests"
 
 
