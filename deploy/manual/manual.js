@@ -7,6 +7,7 @@ const RESULTS_MAX = 20;
 const COPIED_MS = 2000;
 /** @type {{[part: string]: number}} */
 const WEIGHTS = { Guide: 1.3, Benchmarks: 0.6 };
+const FILLERS = /^(a|an|the|i|my|it|is|are|do|does|can|should|how|what|why|when|where|which|mean|means|to|of|on|in|for|with)$/;
 
 /** Returns an element of page.html.
  * @param {string} selector @returns {HTMLElement} */
@@ -34,17 +35,30 @@ function loadSections() {
  * @param {string} text @returns {string} */
 const normalize = (text) => text.toLowerCase().replace(/[-_]/g, " ");
 
-/** Returns 0 unless the section has every word. Titles and headings count most.
- * @param {Section} section @param {string[]} words @returns {number} */
-function score(section, words) {
+/** Returns the words of a query, without the quotes and punctuation around them.
+ * @param {string} query @returns {string[]} */
+const wordsOf = (query) => query.split(/\s+/).map((word) => normalize(word).replace(/^["'`“‘„( ]+|["'`”’“),.:;?! ]+$/g, "")).filter(Boolean);
+
+/** Returns the words that say what a question is about.
+ * @param {string[]} words @returns {string[]} */
+function keywordsOf(words) {
+  const keywords = words.filter((word) => !FILLERS.test(word));
+  return [...new Set(keywords.length ? keywords : words)];
+}
+
+/** Titles and headings count most. A section may lack a third of the keywords, because a question often uses other words than its answer.
+ * @param {Section} section @param {string[]} words @param {string} phrase @returns {number} */
+function score(section, words, phrase) {
   const [heading, page, text] = [section.heading, section.page, section.text].map(normalize);
   const titlePoints = page === heading ? 12 : 2;
   const points = (/** @type {string} */ term) =>
     (` ${heading}`.includes(` ${term}`) ? 5 + (10 * term.length) / heading.length : Number(heading.includes(term))) +
     (page.includes(term) ? titlePoints : 0) + Math.log2(text.split(term, 8).length);
   const each = words.map(points);
-  if (each.includes(0)) return 0;
-  return each.reduce((sum, one) => sum + one, 2 * points(words.join(" "))) * (WEIGHTS[section.part] ?? 1);
+  const missing = each.filter((one) => !one).length;
+  if (missing > words.length / 3) return 0;
+  const total = each.reduce((sum, one) => sum + one, 2 * Math.max(points(phrase), points(words.join(" "))));
+  return total * (1 - missing / words.length) * (WEIGHTS[section.part] ?? 1);
 }
 
 /** @param {Section} section @param {string[]} words @returns {HTMLElement} */
@@ -61,12 +75,12 @@ function resultLink({ url, part, page, heading, text }, words) {
 
 /** @returns {Promise<void>} */
 async function showResults() {
-  const query = input.value, words = normalize(query).match(/\S+/g);
-  results.hidden = !words;
+  const query = input.value, typed = wordsOf(query), words = keywordsOf(typed);
+  results.hidden = !words.length;
   summary.textContent = "Searching…";
   const sections = await loadSections();
-  if (!words || query !== input.value) return;
-  const found = (sections ?? []).map((section) => ({ section, points: score(section, words) })).filter(({ points }) => points);
+  if (!words.length || query !== input.value) return;
+  const found = (sections ?? []).map((section) => ({ section, points: score(section, words, typed.join(" ")) })).filter(({ points }) => points);
   const best = found.sort((a, b) => b.points - a.points).slice(0, RESULTS_MAX);
   matches.replaceChildren(...best.map(({ section }) => resultLink(section, words)));
   if (!sections) summary.textContent = "The search index could not be loaded. Type again to retry.";

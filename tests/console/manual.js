@@ -36,7 +36,10 @@ export async function theManualIsNavigatedAndSearched(t) {
 
 export async function theSearchPutsTheRightPageFirst(t) {
   const page = await openManual(t, "");
-  const pages = { cron: "schedules", mutex: "locks", celery: "libraries/python/celery", link_flapping: "reference/problems" };
+  const pages = {
+    cron: "schedules", '"lock_held"': "reference/errors", mutex: "locks", "what does lock_held mean?": "reference/errors",
+    celery: "libraries/python/celery", link_flapping: "reference/problems", "run one job on one machine": "run-one-job",
+  };
   for (const [query, path] of Object.entries(pages)) {
     await page.getByLabel("Search the manual").fill(query);
     await page.locator(`.matches a:first-child[href*="/guide/${path}.html"]`).waitFor();
