@@ -16,7 +16,7 @@ const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const TIMEOUT_MS = Number(process.env.TEST_CONSOLE_TIMEOUT_MS ?? 90_000);
 const POLICY = "default-src 'self'; require-trusted-types-for 'script'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
-const context = await browser.newContext({ viewport: { width: 1280, height: 800 } });
+const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ignoreHTTPSErrors: true }); // The tests have their own CA.
 context.setDefaultTimeout(TIMEOUT_MS);
 if (process.env.TEST_CONSOLE_FILES) {
   await context.route(/\/ui\//, (route) => {

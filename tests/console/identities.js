@@ -60,3 +60,20 @@ export async function aSharedLinkSurvivesAMistypedToken(t) {
   await signIn(page, t.token);
   await see(page, "pre", "debug");
 }
+
+export async function aReadOnlyJwtWorksOverTls(t) {
+  const { base, issuer, jwt } = await t.stage("start_with_tls");
+  const page = await t.newTab("keys?key=shown", { base, token: null });
+  const headers = { Authorization: `Bearer ${t.token}` };
+  const call = (method, path, data) => t.until(async () => (await page.request.fetch(`${base}/v1/${path}`, { method, data, headers })).ok());
+  await call("PUT", "auth/policies/viewer", { rules: [{ path: "*", may: ["read"] }] });
+  await call("PUT", "auth/issuers/ci", issuer);
+  await call("PUT", "kv/shown", "over TLS");
+  await signIn(page, jwt);
+  await see(page, "pre", "over TLS");
+  await see(page, "header.top", "builder");
+  await see(page, 'button:disabled[title="Requires use on /kv/shown."]', "Edit");
+  await call("DELETE", "auth/issuers/ci");
+  await see(page, ".sign-in", "unauthenticated");
+  await t.screenshot(page, "rejected-token");
+}

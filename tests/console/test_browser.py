@@ -10,7 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.authority import Authority
 from tests.support.cluster import STEADY, Cluster, free_ports
+from tests.support.issuer import Issuer
 from tests.support.node import Node, binary
 from tests.support.npm import npm_install
 from tests.support.small_disk import fill, small_disk  # noqa: F401
@@ -43,6 +45,14 @@ class Stage(contextlib.ExitStack):
         flags += ("--zookeeper-listen", f"127.0.0.1:{self.zookeeper_port}", "--zookeeper-timeout-max", "10m")
         self.node = self.enter_context(Node(self.directory, "--etcd-listen", etcd, *flags, data=self.disk and self.disk / "data"))
         return {"base": f"http://127.0.0.1:{self.node.port}", "etcd": f"http://{etcd}"}
+
+    def start_with_tls(self) -> dict[str, object]:
+        """Also returns a JWT, and the settings of an issuer that gives it the policy `viewer`."""
+        certificate, key = Authority(self.directory, "ca").certificate("node", names="IP:127.0.0.1")
+        (self.directory / "admin.token").write_text(ADMIN_TOKEN)
+        flags = "--tls-cert", str(certificate), "--tls-key", str(key), "--admin-token-file", "admin.token"
+        node, issuer = self.enter_context(Node(self.directory, *flags)), Issuer(self.directory)
+        return {"base": f"https://127.0.0.1:{node.port}", "issuer": issuer.settings("viewer"), "jwt": issuer.sign()}
 
     def hold_znode(self, parent: str, name: str, data: str) -> None:
         client = self.enter_context(Client(self.zookeeper_port, 600_000))
