@@ -34,6 +34,7 @@ export async function whatATokenMayNotReadIsNotReportedAsAbsent(t) {
   await t.api("PUT", "auth/policies/few-rights", { rules: ["/kv/unused/", "/locks/unused"].map((path) => ({ path, may: ["read"] })) });
   const page = await t.newTab("", { token: (await t.api("POST", "auth/tokens?name=few-rights&policies=few-rights")).token });
   await see(page, panel("Needs attention"), "You may not read all queues, locks, groups");
+  await see(page, ".totals", "only what you may read");
   await t.screenshot(page, "few-rights");
   for (const route of ["", "queues", "locks", "leases", "groups", "keys", "keys?prefix=app", "more/counters"]) {
     await t.visit(page, route);

@@ -22,6 +22,7 @@ import { BEHIND_MS } from "./queues.js";
 const LATEST_EVENTS = 6;
 const BUSIEST_OPERATIONS = 8;
 const NOTABLE_RATE = 20;
+const COUNTED = ["locks", "leases", "elections", "queues", "groups", "kv"];
 
 /** @type {(member: Json) => Content} */
 function memberHealth({ healthy, problem, link, disk, down_since }) {
@@ -33,7 +34,7 @@ function memberHealth({ healthy, problem, link, disk, down_since }) {
 
 /** Only a leader can compute the verdict. @type {(cluster: Json, member: Json) => Content} */
 function canStop(cluster, member) {
-  if (!cluster.leader) return [badge("no", "warn"), " Without a leader, the cluster cannot spare a running node."];
+  if (!cluster.leader) return member.down_since ? NONE : [badge("no", "warn"), " Without a leader, the cluster cannot spare a running node."];
   const { data, error } = read("cluster/can-stop", { node: member.name });
   if (!data) return error ? h("span.muted", { title: error.message }, "unknown") : h("span.loading", {}, "…");
   return data.can_stop ? "yes" : h("span", { title: data.reason }, badge("no", "warn"), " ", data.reason);
@@ -151,7 +152,7 @@ function attention({ queues, locks, groups, at_least, queues_omitted = 0, locks_
       ["Object", 220, (row) => [h("span.muted", {}, `${row.kind} `), name(row.object, target(row))]],
       ["Details", 0, (row) => h("a.quiet", { href: target(row), title: row.text }, row.text)],
     ], hidden.length || isPartial || omitted ? "The objects that could be inspected need no attention." : allClear),
-    hidden.length > 0 && note(`You may not read all ${hidden.join(", ")}. This page omits those that you may not read.`),
+    hidden.length > 0 && note(`You may not read all ${new Intl.ListFormat("en-GB").format(hidden)}, so this list may be incomplete.`),
     omitted > 0 && note(`And ${number(omitted)} more, on the pages of the queues, locks and groups.`),
     isPartial && note("The cluster has too many objects to inspect all of them here. Their own pages show the rest."),
   ];
@@ -170,7 +171,7 @@ export function overview() {
     panel("Nodes", [loaded(cluster, nodes), busiestClient(cluster.data)], Boolean(cluster.data?.last_backup) && ["Last backup: ", time(cluster.data.last_backup)]),
     stats.data ? lastHour(stats.data) : null,
     links(cluster.data),
-    summary.data ? h("div.panel.totals", {}, totals(summary.data)) : null,
+    summary.data ? h("div.panel.totals", {}, totals(summary.data), !COUNTED.every((kind) => readsAll(kind)) && note("These totals count only what you may read.")) : null,
     h("div.banners", { key: "notices" }, openAccessWarning(), problems(cluster.data, "info")),
     panel("Latest events", events, h("a", { href: href("events") }, "All events")),
     panel(`Requests to ${node.name} in the last minute`, loaded(stats, requests), h("a", { href: href("clients") }, "By client")),
