@@ -143,7 +143,8 @@ const details = (task) => [
  */
 function searchOtherQueues(missing, id) {
   if (identity.taskSearch.missing !== missing) {
-    const search = (identity.taskSearch = { missing, isOver: false });
+    const search = { missing, isOver: false };
+    identity.taskSearch = search;
     findTasks(id).then(([match]) => {
       if (match && [...identity.inView.values()].includes(missing)) location.replace(match.target);
       search.isOver = true;
