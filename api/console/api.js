@@ -1,5 +1,7 @@
 // Requests to the public API of the node that served the page.
 
+import { identity } from "./identity.js";
+
 /** @typedef {any} Json A value from a response. */
 /** @typedef {string | {base64: string}} Bytes The API uses base64 for bytes that are not UTF-8. */
 /** @typedef {{[name: string]: Bytes | number | boolean | null | undefined}} Query */
@@ -16,17 +18,12 @@
 
 // The URL is relative, so the console works behind any path prefix.
 const BASE = new URL("../v1/", location.href).href;
-const TOKEN = `coordd token for ${BASE}`;
 const TIMEOUT_MS = 20_000;
+const INLINE_BODY_MAX = 10_000; // A longer command would slow down typing, because each key changes it.
 const DOT_SEGMENT = /(^|\/)\.\.?(\/|$)/;
 
 /** What the latest response reported about the node. `skew` is the node's clock minus the browser's clock. */
 export const node = { name: "", leader: "", skew: 0 };
-
-export const accessToken = () => sessionStorage.getItem(TOKEN) ?? "";
-
-/** @type {(token: string) => void} */
-export const setAccessToken = (token) => (token ? sessionStorage.setItem(TOKEN, token) : sessionStorage.removeItem(TOKEN));
 
 /** An error response, or with status 0, a failure that the console detected itself. */
 export class Problem extends Error {
@@ -116,16 +113,18 @@ function printf(text) {
  * @type {(call: Call) => string}
  */
 export function curl(call) {
-  const { body } = call;
+  const isLarge = (call.body?.length ?? 0) > INLINE_BODY_MAX;
+  const body = isLarge ? undefined : call.body;
   const isPiped = UNSAFE_TO_PASTE.test(body ?? "");
   const word = (/** @type {string} */ text) => (UNSAFE_TO_PASTE.test(text) ? `"$(${printf(text)})"` : quote(text));
   return [
     ...(isPiped ? [printf(body ?? ""), "|"] : []),
     `curl ${call.method ? `-X ${call.method} ` : ""}${quote(BASE + withQuery(call.path, call.query))}`,
     ...(DOT_SEGMENT.test(call.path) ? ["--path-as-is"] : []),
-    ...(accessToken() ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
+    ...(identity.token ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
     ...headersOf(call).map(([name, value]) => `-H ${word(`${name}: ${value}`)}`),
     ...(body === undefined ? [] : [isPiped ? "--data-binary @-" : `--data-raw ${quote(body)}`]),
+    ...(isLarge ? ["--data-binary @FILE"] : []),
   ].join(" ");
 }
 
@@ -138,7 +137,7 @@ function unreachable(error) {
 async function problemOf(response) {
   const body = await response.json().catch(() => null);
   const refused = body?.code === "txn_refused" && body.refused[0];
-  if (refused) return new Problem(response.status, refused.code, `The step ${refused.op} failed, so nothing was done. Check the current state.`);
+  if (refused) return new Problem(response.status, refused.code, `The step ${refused.op} failed.`);
   if (body?.code) return new Problem(response.status, body.code, body.detail ?? body.title);
   // Only a proxy responds without a problem document.
   return new Problem(response.status, response.status >= 500 ? "unreachable" : "error", `The response was HTTP ${response.status}.`);
@@ -146,17 +145,18 @@ async function problemOf(response) {
 
 /**
  * Sends a call and returns the response with its body unread. Throws a Problem if the call fails.
- * @type {(call: Call, accept: string, signal: AbortSignal) => Promise<Response>}
+ * @type {(call: Call, accept: string, abort: AbortSignal) => Promise<Response>}
  */
-export async function open(call, accept, signal) {
+export async function open(call, accept, abort) {
   if (DOT_SEGMENT.test(call.path)) {
     throw new Problem(0, "unsupported_name", 'A browser cannot address an object named "." or "..". Use curl --path-as-is.');
   }
   const headers = new Headers({ Accept: accept });
   // A browser sends each character of a header as one byte, so the text is converted to its UTF-8 bytes first.
   for (const [name, value] of headersOf(call)) headers.set(name, String.fromCharCode(...bytesOf(value)));
-  if (accessToken()) headers.set("Authorization", `Bearer ${accessToken()}`);
+  if (identity.token) headers.set("Authorization", `Bearer ${identity.token}`);
   if (call.idempotencyKey) headers.set("Idempotency-Key", call.idempotencyKey);
+  const signal = AbortSignal.any([abort, identity.requests.signal]);
   const options = { method: call.method, body: call.body, headers, signal, cache: /** @type {const} */ ("no-store") };
   const response = await fetch(BASE + withQuery(call.path, call.query), options).catch(unreachable);
   if (response.headers.has("Coord-Node")) {

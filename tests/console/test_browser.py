@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -9,8 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.authority import Authority
 from tests.support.cluster import STEADY, Cluster, free_ports
-from tests.support.node import Node
+from tests.support.issuer import Issuer
+from tests.support.node import Node, binary
 from tests.support.npm import npm_install
 from tests.support.small_disk import fill, small_disk  # noqa: F401
 from tests.zookeeper.client import Client
@@ -19,7 +22,7 @@ from tests.zookeeper.wire import Mode, create
 HERE = Path(__file__).resolve().parent
 # The last case of the last module restarts nodes.
 MODULES = ("questions.js", "incidents.js", "actions.js", "races.js", "text.js", "appearance.js", "rights.js", "manual.js",
-           "failures.js")
+           "identities.js", "messages.js", "waits.js", "dialogs.js", "failures.js")
 ADMIN_TOKEN = "the-admin-token-of-the-console-tests"
 
 
@@ -43,10 +46,24 @@ class Stage(contextlib.ExitStack):
         self.node = self.enter_context(Node(self.directory, "--etcd-listen", etcd, *flags, data=self.disk and self.disk / "data"))
         return {"base": f"http://127.0.0.1:{self.node.port}", "etcd": f"http://{etcd}"}
 
+    def start_with_tls(self) -> dict[str, object]:
+        """Also returns a JWT, and the settings of an issuer that gives it the policy `viewer`."""
+        certificate, key = Authority(self.directory, "ca").certificate("node", names="IP:127.0.0.1")
+        (self.directory / "admin.token").write_text(ADMIN_TOKEN)
+        flags = "--tls-cert", str(certificate), "--tls-key", str(key), "--admin-token-file", "admin.token"
+        node, issuer = self.enter_context(Node(self.directory, *flags)), Issuer(self.directory)
+        return {"base": f"https://127.0.0.1:{node.port}", "issuer": issuer.settings("viewer"), "jwt": issuer.sign()}
+
     def hold_znode(self, parent: str, name: str, data: str) -> None:
         client = self.enter_context(Client(self.zookeeper_port, 600_000))
         client.call(create(parent))
         client.call(create(f"{parent}/{name}", data.encode(), mode=Mode.EPHEMERAL))
+
+    def nest_locks(self, endpoint: str, outer: str, inner: str) -> None:
+        lock = [binary(), "lock", "--endpoints", endpoint, "--ttl", "10m"]
+        command = [*lock, outer, "--", *lock, inner, "--", "true"]
+        environment = os.environ | {"COORDD_ACCESS_TOKEN": ADMIN_TOKEN}
+        self.callback(self.enter_context(subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL)).terminate)
 
     def fill_disk(self):
         fill(self.disk)
