@@ -121,6 +121,7 @@ export type EnqueueManyOptions<Item> = EnqueueOptions & Options<{
 }>;
 export type ScheduleOptions = Omit<WriteOptions, "timeout"> & HeaderOptions
   & OptionsOf<t.SchedulePutArgs, "schedule" | "queue" | "payload" | "headers">;
+export type Scheduled<Target, Args> = ScheduleOptions & { name: string; task: Target; args: Args };
 export type ResultOptions = Options<{
   /** How long to wait for the task to finish (default: forever). */
   wait: t.Duration;

@@ -13,7 +13,7 @@ import { dispatcher, queuesOf, type NamedTask } from "./named.js";
 import { Nodes } from "./nodes.js";
 import { once } from "./once.js";
 import { isOtherCluster, Pin } from "./pin.js";
-import { Producer, type Scheduled, type Target } from "./producer.js";
+import { Producer } from "./producer.js";
 import { fromBytesField, Request, snakeCase } from "./request.js";
 import { SessionHandle } from "./session.js";
 import { causedBy, either } from "./signals.js";
@@ -150,7 +150,7 @@ export class Coordd implements AsyncDisposable {
   /** Adds a task and returns its ID. */
   enqueue<T extends NamedTask>(task: T, args: ArgsOf<T>, options?: api.EnqueueOptions): Promise<string>;
   enqueue(queue: string, payload?: unknown, options?: api.EnqueueOptions): Promise<string>;
-  async enqueue(target: Target, value?: unknown, options: api.EnqueueOptions = {}): Promise<string> {
+  async enqueue(target: string | NamedTask, value?: unknown, options: api.EnqueueOptions = {}): Promise<string> {
     return (await this.#producer.submit(target, value, options)).id;
   }
 
@@ -177,8 +177,8 @@ export class Coordd implements AsyncDisposable {
   }
 
   /** Like `schedule` for each element, in few requests. If one fails, this throws after it has stored the others. */
-  scheduleMany<T extends readonly Target[]>(
-    schedules: readonly [...{ [Index in keyof T]: Scheduled<T[Index], ArgsOf<T[Index]>> }],
+  scheduleMany<T extends readonly (string | NamedTask)[]>(
+    schedules: readonly [...{ [Index in keyof T]: api.Scheduled<T[Index], ArgsOf<T[Index]>> }],
   ): Promise<void> {
     return this.#producer.scheduleMany(schedules);
   }

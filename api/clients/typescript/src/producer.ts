@@ -25,7 +25,6 @@ const RESULT_WAIT = 30_000;
 const FAILED_STATES = ["dead", "cancelled", "expired"];
 
 export type Target = string | NamedTask;
-export type Scheduled<T = Target, Args = unknown> = api.ScheduleOptions & { name: string; task: T; args: Args };
 type Call = <T>(operation: string, args: object, options: api.WriteOptions) => Promise<T>;
 
 interface Pending {
@@ -194,7 +193,7 @@ export class Producer {
   }
 
   /** The calls are concurrent, so they share batches. */
-  async scheduleMany(schedules: readonly Scheduled[]): Promise<void> {
+  async scheduleMany(schedules: readonly api.Scheduled<Target, unknown>[]): Promise<void> {
     const calls = new Map<string, () => Promise<unknown>>();
     for (const { name, task, args, ...options } of schedules) {
       if (calls.has(name)) throw new TypeError(`the schedule ${JSON.stringify(name)} is declared twice`);
