@@ -105,11 +105,18 @@ def test_a_task_that_starts_during_a_warm_shutdown_is_acknowledged(site, node):
     assert (site.runs(), queue(node)["done"], queue(node)["length"]) == ([("late", "-")], 2, 0)
 
 
+def await_active(site, label):
+    """Celery spares or cancels a task only once its main process has heard from the child that runs it."""
+    site.started(label)
+    inspect = site.app.control.inspect(["w@test"], timeout=WAIT)
+    until(lambda: inspect.active()["w@test"], "the main process knows that the task runs", pause_s=0.05)
+
+
 def test_a_cold_shutdown_returns_the_task_that_it_has_killed(site, node):
     site.settings["broker_transport_options"] = {"ttl": 600}
     site.send("record", "killed", "never")
     worker = site.worker("w", "-c", "1", "--without-mingle")
-    site.started("killed")
+    await_active(site, "killed")
     worker.process.send_signal(signal.SIGQUIT)
     worker.process.wait(WAIT)
     assert (queue(node)["ready"], queue(node)["totals"]["lost"]) == (1, 0)
@@ -125,7 +132,7 @@ def test_a_reconnecting_worker_returns_only_the_tasks_that_are_not_running(site,
     (site.directory / "disconnect.py").write_text(DISCONNECT)
     site.send("record", "running", "never")
     worker = site.worker("w", "-P", pool, "-c", "1", "--without-mingle", "--include", "disconnect")
-    site.started("running")
+    await_active(site, "running")
     worker.logs(site.send("record", "prefetched").id)
     site.app.control.broadcast("disconnect")
     until(lambda: sum(attempts()[1:]) > 1, "the worker claims the prefetched task again", pause_s=0.1)
@@ -219,7 +226,7 @@ def test_a_worker_can_be_set_to_cancel_its_tasks_during_an_outage(site, node):
     site.settings["worker_cancel_long_running_tasks_on_connection_loss"] = True
     site.send("record", "running", "never")
     worker = site.worker("w", "-c", "1", "--without-mingle")
-    site.started("running")
+    await_active(site, "running")
     node.kill9()
     worker.logs("Connection to broker lost").logs("Terminating it instead")
 
