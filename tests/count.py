@@ -24,6 +24,7 @@ PYTEST = re.compile(r"^(?:=+ )?((?:\d+ \w+, )*\d+ \w+) in [\d.]+s", re.M)
 WORDS = {"passed": "passed", "failed": "failed", "error": "failed", "errors": "failed", "skipped": "skipped",
          "xfailed": "skipped"}
 PYTEST_SKIP = re.compile(r"^SKIPPED \[(\d+)\] \S+: (.*)", re.M)
+FAILED_CASE = re.compile(r"^(?:FAILED|ERROR) \S*?::(.{1,200})|^\[  FAILED  \] (\w+)$", re.M)
 PYTEST_XFAIL = re.compile(r"^XFAIL .*? - (?:reason: )?(.*)", re.M)
 PYTEST_NOTHING = re.compile(r"^no tests ran in ", re.M)
 PYTEST_STOPPED = re.compile(r"^!+ _pytest.outcomes.Exit", re.M)
@@ -95,8 +96,8 @@ def show_slowest(directories):
         print(f"The slowest {title}:", *lines, sep="\n")
 
 
-def count_step(log, skips):
-    """Returns the counts of a step, and adds "STEP TEST REASON" to the counter `skips` for each skipped case."""
+def count_step(log, skips, failures):
+    """Returns the counts of a step. Adds "STEP TEST REASON" to `skips` for each skipped case, and "TEST CASE" to `failures`."""
     sums = Counter()
     for test in tests_of(log):
         found = count(test)
@@ -107,28 +108,33 @@ def count_step(log, skips):
             reason = "".join(element.get("message", "") for element in test)
             show(f"{test.get('name')} ({reason or test.get('status')}; log: {log})", test.findtext("system-out") or "")
             sums["shown"] += 1
+            named = sorted({"".join(groups) for groups in FAILED_CASE.findall(test.findtext("system-out") or "")})
+            failures += [f"{test.get('name')} {case}" for case in named or [reason]]
     if log.with_suffix(".failed").exists() and not sums["shown"]:
         show(log, log.read_text(errors="replace"))
         sums["failed"] = max(sums["failed"], 1)
+        failures.append(log.stem)
     return sums
 
 
 def main(directories, allowed):
     show_slowest(directories)
-    sums, skips = Counter(), Counter()
+    sums, skips, failures = Counter(), Counter(), []
     for directory in directories:
         logs = sorted(Path(directory).glob("*.log"))
         if not logs:
             show(directory, "No step has run.")
             sums["failed"] += 1
         for log in logs:
-            sums.update(count_step(log, skips))
+            sums.update(count_step(log, skips, failures))
     for skip, number in skips.items():
         if any(fnmatchcase(skip, pattern) for pattern in allowed):
             print(f"Skipped ({number}): {skip}")
         else:
             print(f"==== FAILED: this skip is not on the list ({number}): {skip}")
             sums.update(failed=number, skipped=-number)
+    for failure in failures:  # A reader may see only the end of a long output.
+        print(f"Failed: {failure}")
     skipped = f", {sums['skipped']} skipped" if sums["skipped"] else ""
     print(f"{sums['passed']} passed, {sums['failed']} failed{skipped}")
     return 0 if sums["failed"] == 0 and sums["passed"] > 0 else 1

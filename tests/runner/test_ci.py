@@ -163,3 +163,14 @@ def test_the_slowest_steps_and_tests_are_printed(project):
     _, output = project.run("/usr/bin/python3 -B tests/count.py done")
     assert " ".join(output.split()) == ("The slowest steps: 11 s done/b 10 s done/a "
                                         "The slowest tests: 10 s long (done/b) 9 s short (done/a) 2 passed, 0 failed")
+
+
+def test_the_end_of_the_output_names_each_failure(project):
+    output = "FAILED ../test_a.py::test_one[x] - assert 1 == 2\n1 failed in 1s\n"
+    project.append("done/a.log", "")
+    project.append("done/a.xml", f'<testsuite><testcase name="api.a" classname="api.a" status="fail">'
+                                 f"<system-out>{output}</system-out></testcase></testsuite>")
+    project.append("done/build.log", "")
+    project.append("done/build.failed", "")
+    _, output = project.run("/usr/bin/python3 -B tests/count.py done")
+    assert output.endswith("Failed: api.a test_one[x] - assert 1 == 2\nFailed: build\n0 passed, 2 failed\n"), output
