@@ -142,8 +142,8 @@ static bool has_quotes(const char *value)
     return size && (strchr("\"'", *value) || strchr("\"'", value[size - 1]));
 }
 
-/* Quotes and comments around a value were part of it in version 0.1.0. Whose data lie in a directory that is
- * called so, or whose node is, keeps it. */
+/* Quotes and a comment around a value are normally dropped. They stay if an existing path has them, or if the
+ * whole text is a valid name, so that a node keeps its data and its identity. */
 static bool give_meant(struct reading *reading, const struct config_row *row, const char *where,
                        const char *whole, const char *value)
 {
@@ -154,8 +154,8 @@ static bool give_meant(struct reading *reading, const struct config_row *row, co
          exists = differ && row->kind == CONFIG_PATH && access(whole, F_OK) == 0;
     if (exists)
         WARN(reading,
-             "%s: using `%s` literally, as version 0.1.0 did, because that path exists. To change this, stop "
-             "the node and rename it to `%s`",
+             "%s: using `%s` literally, because that path exists. To change this, stop the node and rename "
+             "it to `%s`",
              where, whole, value);
     else if (called || ((row->kind == CONFIG_PATH || row->kind == CONFIG_NAME) && has_quotes(value)))
         WARN(reading, "%s: using `%s` literally, including its quotes or invisible spaces", where,
