@@ -292,7 +292,7 @@ def test_a_cluster_with_its_secret(machines):
     until(lambda: ask(addresses["n1"], "POST", "/v1/locks/n1/acquire?ttl=1s")[0] == 423, "n1 has the data again", 120, 0.1)
     for commands in stop, start:
         for machine in running.values():
-            machine("sh", "-ec", commands.replace("%s", "%s%N"))
+            machine("sh", "-ec", commands)
     running["n1"].power_off()
     running["n1"].boot()
     for address in addresses.values():

@@ -5,6 +5,7 @@ import tempfile
 from pathlib import Path
 
 from tests.reference.errors import errors_page
+from tests.reference.etcd import etcd_page
 from tests.reference.help_texts import commands_page, settings_page
 from tests.reference.limits import limits_page
 from tests.reference.markup import page, paragraph, table
@@ -37,7 +38,7 @@ def all_pages(directory):
         document = declare_defaults(node.request("GET", "/v1/openapi.json")[2])
         general = {"errors.md": errors_page(document), "settings.md": settings_page(), "commands.md": commands_page(),
                    "metrics.md": metrics_page(node), "limits.md": limits_page(document),
-                   "problems.md": problems_page(node.request("GET", "/metrics")[2])}
+                   "problems.md": problems_page(node.request("GET", "/metrics")[2]), "etcd.md": etcd_page()}
         operations = dict(sorted(operation_pages(document).items()))
     assert not general.keys() & operations.keys(), "a page of operations has the name of another page"
     index = page(

@@ -21,6 +21,10 @@ def paragraph(text):
     return textwrap.fill(" ".join(text.split()), 150, break_long_words=False, break_on_hyphens=False)
 
 
+def bullets(*items: str) -> str:
+    return "\n".join("- " + paragraph(item).replace("\n", "\n  ") for item in items)
+
+
 def table(headings, rows):
     lines = ["| " + " | ".join(cell.replace("|", "\\|") for cell in row) + " |" for row in (headings, *rows)]
     return "\n".join([lines[0], "|---" * len(headings) + "|", *lines[1:]])

@@ -75,7 +75,7 @@ uint64_t kept_majority_trip_ms(const struct sim_node *leader)
     return world.faults.lost || world.faults.delayed ? larger(trip_ms, commit_wait_ms) : trip_ms;
 }
 
-/* "When a lease ends" in api/guide/using-leases.md allows an expiry three round trips to a majority. The
+/* "When a lease ends" in api/guide/grants.md allows an expiry three round trips to a majority. The
  * longest round trip counts for as long as an expiry that it has delayed may still be in progress. */
 static uint64_t expiry_trips_ms;
 
