@@ -14,11 +14,9 @@ if(NOT PYTHON_WITH_PYGMENTS OR NOT MANUAL_CMARK)
   message(FATAL_ERROR "The manual needs cmark-gfm, and python3 with Pygments. On Debian, run: bash deploy/setup.sh build")
 endif()
 
-# .dockerignore must admit all of these. api/clients is not searched recursively, because it can contain node_modules.
-file(GLOB_RECURSE manual_pages CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} api/guide/*.md deploy/*.md tests/bench/*.md)
-file(GLOB library_pages CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} api/clients/*.md api/clients/*/*.md)
-set(manual_sources ${manual_pages} ${library_pages} deploy/examples/console/console.png deploy/helm/coordd/values.yaml
-  deploy/monitoring/prometheus-secure.yml tests/bench/compare.svg)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/pages.txt)
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/pages.txt manual_patterns REGEX "^[a-z]")
+file(GLOB manual_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${manual_patterns})
 file(GLOB manual_tools CONFIGURE_DEPENDS deploy/manual/*.*)
 
 set(manual_output ${CMAKE_BINARY_DIR}/guide)

@@ -45,9 +45,7 @@ def article(cmark: str, markdown: str) -> str:
         content = heading[2] if "<a " in heading[2] else f'<a href="#{anchor}">{heading[2]}</a>'
         return f'<h{level} id="{anchor}">{content}</h{level}>'
 
-    markdown = re.sub(r'<a id="([\w-]+)"></a>', r"[](anchor:\1)", markdown)  # cmark-gfm would omit these anchors as raw HTML.
     markup = subprocess.check_output([cmark, "--extension", "table"], input=markdown, encoding="utf-8")
-    markup = re.sub(r'<a href="anchor:([\w-]+)"></a>', r'<span id="\1"></span>', markup)
     markup = re.sub(r"<h([1-6])>(.*?)</h\1>", add_anchor, markup.replace("<!-- raw HTML omitted -->", ""))
     markup = re.sub(r'<a href="([^":#]+\.md)(?=["#])', lambda link: f'<a href="{html_name(link[1])}', markup)
     markup = re.sub(r"<td>(?=(.*))", lambda cell: '<td class="prose">' if len(text_of(cell[1])) > 40 else cell[0], markup)

@@ -1,6 +1,8 @@
 """The examples of the manual and of the README print what the pages show. guide_examples.py explains how they run."""
 
+import os
 import re
+import subprocess
 
 import pytest
 
@@ -8,6 +10,7 @@ from tests.api.guide_examples import EXAMPLE, run_page, skipped_examples
 from tests.support.node import TOP
 
 GUIDE = TOP / "api" / "guide"
+FOLDERS = ".github", "api", "coordd", "deploy", "lib", "storage", "tests"
 PAGES = {str(page.relative_to(GUIDE).with_suffix("")): page.read_text() for page in sorted(GUIDE.rglob("*.md"))}
 PAGES["project-README"] = (TOP / "README.md").read_text()
 PAGES["shell-worker"] = (TOP / "deploy/examples/shell-worker/README.md").read_text()
@@ -43,10 +46,15 @@ def test_all_pages_are_listed():
     assert listed == {page.stem for page in GUIDE.glob("*.md")} - {"README"}
 
 
-@pytest.mark.parametrize("pattern, limit", [("README.md", 1000), ("api/guide/*.md", 62000)])
-def test_the_pages_stay_short(pattern, limit):
-    """Words are counted as `wc -w` counts them, so the examples are included."""
-    words = sum(len(page.read_text().split()) for page in TOP.glob(pattern))
+@pytest.mark.parametrize("patterns, limit", [
+    (["README.md"], 1000), (["api/guide/*.md", "deploy/*.md"], 46000),
+    (["*.md", *(f"{name}/**/*.md" for name in FOLDERS)], 136000)], ids=["README", "manual", "all"])
+def test_the_pages_stay_short(patterns: list[str], limit: int) -> None:
+    """The examples count too. Only the generated reference does not, so moving text to another page does not help."""
+    pages = [page for pattern in patterns for page in TOP.glob(pattern)
+             if page.parent != GUIDE / "reference" and "node_modules" not in page.parts]
+    words = int(subprocess.check_output(["wc", "-w"], input=b"\n".join(page.read_bytes() for page in pages),
+                                        env=os.environ | {"LC_ALL": "C.UTF-8"}))
     assert 0 < words <= limit, "remove a topic that no reader acts on, instead of compressing sentences"
 
 
@@ -55,11 +63,8 @@ def test_only_one_page_has_the_commands_of_a_rolling_restart():
     assert pages == ["upgrade"]
 
 
-def test_the_tutorial_builds_as_the_quickstart_does():
-    commands = re.search(r"(?m)^```bash\n(.*)", PAGES["start"])[1].split(" && ")
-    quickstart = (TOP / "deploy" / "quickstart.sh").read_text()
-    assert commands[0] == "bash deploy/setup.sh build test"  # The test packages include jq.
-    assert commands[1:] and all(command in quickstart for command in commands[1:])
+def test_the_tutorial_continues_with_the_node_of_the_quickstart() -> None:
+    assert "```bash\nbash deploy/quickstart.sh\n" in PAGES["start"] and "<!-- starts its own nodes -->" not in PAGES["start"]
 
 
 def test_each_guarantee_names_checks_that_exist():

@@ -15,11 +15,11 @@ from tests.support.admin import admin_token_flags
 from tests.support.cluster import free_ports
 from tests.support.node import TOP, Node, until
 
-GUIDE = TOP / "api/guide"
-FOLDERS = {"": ("api/guide", "**/*.md"), "libraries/": ("api/clients", "*.md", "*/*.md"), "install/": ("deploy", "**/*.md"),
-           "benchmarks/": ("tests/bench", "**/*.md")}
+PATTERNS = re.findall(r"(?m)^[a-z].*", (TOP / "deploy/manual/pages.txt").read_text())
+FOLDERS = {"": "api/guide", "libraries/": "api/clients", "install/": "deploy", "benchmarks/": "tests/bench"}
 PAGES = {f"{place}{path.relative_to(TOP / folder)}": path.read_text()
-         for place, (folder, *patterns) in FOLDERS.items() for pattern in patterns for path in (TOP / folder).glob(pattern)}
+         for pattern in PATTERNS for path in TOP.glob(pattern) for place, folder in FOLDERS.items()
+         if path.suffix == ".md" and path.is_relative_to(TOP / folder)}
 MARKDOWN, HTML = "text/markdown; charset=utf-8", "text/html; charset=utf-8"
 BROWSER = {"Accept": "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"}
 
@@ -45,8 +45,24 @@ def test_every_page_is_served_unchanged_except_for_its_links(node):
         status, headers, text = get(node, f"/guide/{path}")
         assert (status, headers["Content-Type"]) == (200, MARKDOWN), path
         assert without_links(text) == without_links(PAGES[name]), f"{name} may have changed since coordd was built"
-        assert not re.search(r"\(`(api/guide|api/clients|deploy)/\S*\.md` in the source tree", text), name
     assert "simulator (`tests/sim/README.md` in the source tree)" in get(node, "/guide/guarantees.md")[2]
+
+
+def test_every_listed_file_exists() -> None:
+    assert not [pattern for pattern in PATTERNS if not list(TOP.glob(pattern))]
+
+
+def test_no_link_leads_to_a_page_that_a_node_does_not_serve(node: Node) -> None:
+    """A page may still point to a test, as evidence, and to a file that the reader runs in a clone."""
+    outside = {(name, path) for name in PAGES
+               for path in re.findall(r"\(`(\S+)` in the source tree\)", get(node, f"/guide/{name}")[2])}
+    assert not sorted((name, path) for name, path in outside
+                      if not path.startswith("tests/") and (path.endswith(".md") or (TOP / path / "README.md").exists()))
+
+
+def test_pages_for_maintainers_are_not_served(node: Node) -> None:
+    for name in "install/release/README.md", "install/helm/coordd/templates/README.md", "benchmarks/compare/README.md":
+        assert get(node, f"/guide/{name}")[0] == 404, name
 
 
 def test_a_browser_gets_html_and_a_program_gets_markdown(node):
