@@ -1,4 +1,4 @@
-// The benchmark's client for the Go library. README.md describes its modes.
+// The benchmark's client for the Go library. client_asyncio.py describes the modes.
 package main
 
 import (

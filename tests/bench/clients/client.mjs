@@ -1,4 +1,4 @@
-// The benchmark's client for the TypeScript library. README.md describes its modes.
+// The benchmark's client for the TypeScript library. client_asyncio.py describes the modes.
 
 import { once } from "node:events";
 import { Agent, request } from "node:http";

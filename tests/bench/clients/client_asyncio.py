@@ -1,4 +1,11 @@
-"""The benchmark's client for the asyncio Python library. README.md describes its modes."""
+"""The benchmark's client for the asyncio Python library.
+
+Its modes are:
+    locks PAIRS                  For each input line, `raw` or `library`, lock and release PAIRS times, and print an empty line.
+    crowd CALLERS MILLISECONDS   For each input line, `writes` or `locks`, run the callers, and print the number of operations.
+    work COUNT                   Process the queue `bench`, and print an empty line after every COUNT tasks.
+    hold COUNT TTL               Acquire COUNT locks, print an empty line, and hold them until the input ends.
+"""
 
 import asyncio
 import contextlib

@@ -1,4 +1,4 @@
-"""The benchmark's client for the blocking Python library. README.md describes its modes."""
+"""The benchmark's client for the blocking Python library. client_asyncio.py describes the modes."""
 
 import contextlib
 import http.client
