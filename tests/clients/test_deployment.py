@@ -73,7 +73,7 @@ def test_a_service_starts_while_the_cluster_is_down(everyone: Any) -> None:
 
 @pytest.mark.campaign
 def test_a_rolling_deployment_loses_no_request(everyone: Any) -> None:
-    """Follows the recipe in service-discovery.md. The caller takes 0.1 s from its pick to its request."""
+    """Follows the recipe in groups.md. The caller takes 0.1 s from its pick to its request."""
     @everyone
     def _(t: Any) -> None:
         def start() -> tuple[HTTPServer, Any]:

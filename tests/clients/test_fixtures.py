@@ -16,11 +16,11 @@ from tests.clients.drivers import register_go, register_java, register_python, r
 from tests.clients.relay import Relay
 from tests.support import java, pip
 from tests.support.go import go
-from tests.support.node import TOP, Node, binary
+from tests.support.manual_programs import source_of
+from tests.support.node import Node, binary
 from tests.support.sandbox import Sandbox
 
 CASES = Path(__file__).with_name("fixtures")
-PAGE = TOP / "api/guide/testing.md"
 FREEZEGUN = "freezegun==1.5.5", "python-dateutil==2.9.0.post0", "six==1.17.0"
 VITEST = "vitest@3.2.4", "vite@6.4.1"
 
@@ -48,7 +48,7 @@ def build_cases(language, directory):
 
 
 def build_example(language, directory):
-    source, = re.findall(rf"(?ms)^```{LANGUAGES[language].FENCE}\n(.*?)^```$", PAGE.read_text())
+    source = source_of("test", LANGUAGES[language].FENCE)
     if language == "python":
         (directory / "test_example.py").write_text(source)
         return pytest_command(directory / "test_example.py")

@@ -1,20 +1,19 @@
-"""Runs the programs on the how-to pages of the manual, in each of their languages, and checks what the pages say about them.
+"""Runs the programs of the manual, in each of their languages, and checks what the pages say about them.
 
 tests/api/test_guide.py runs the shell commands on these pages.
 """
 
 import contextlib
-import re
 import signal
 import subprocess
 
 import pytest
 
 from tests.clients.driver import LANGUAGES, environment, missing_tools
-from tests.support.node import TOP, Node, until
+from tests.support.manual_programs import source_of
+from tests.support.node import Node, until
 
-PROGRAMS = {"run-one-job": ["job"], "elect-a-leader": ["leader"], "worker-pool": ["worker"],
-            "service-discovery": ["register", "look up"]}
+PROGRAMS = "job", "leader", "worker", "register", "lookup"
 
 
 class Programs:
@@ -62,13 +61,10 @@ def finish(process, status=0):
 def programs(request, tmp_path_factory):
     if reason := missing_tools(request.param):
         pytest.skip(reason)
-    language, sources = LANGUAGES[request.param], {}
-    for page, names in PROGRAMS.items():
-        text = (TOP / "api" / "guide" / f"{page}.md").read_text()
-        sources.update(zip(names, re.findall(rf"(?ms)^```{language.FENCE}\n(.*?)^```$", text), strict=True))
-    commands = language.examples(tmp_path_factory.mktemp(request.param), list(sources.values()))
+    language = LANGUAGES[request.param]
+    commands = language.examples(tmp_path_factory.mktemp(request.param), [source_of(name, language.FENCE) for name in PROGRAMS])
     with Node(tmp_path_factory.mktemp("node")) as node:
-        yield Programs(dict(zip(sources, commands)), node, request.param)
+        yield Programs(dict(zip(PROGRAMS, commands)), node, request.param)
 
 
 def test_the_job_runs_unless_another_host_holds_the_lock(programs):
@@ -106,10 +102,10 @@ def test_the_worker_completes_one_task_and_sends_another_to_the_dead_letter_queu
 
 
 def test_an_instance_is_found_only_while_it_is_registered(programs):
-    assert programs.output("look up") == ""  # The group does not exist yet.
+    assert programs.output("lookup") == ""  # The group does not exist yet.
     with programs.started("register") as process:
         programs.wait(process, "groups/web/members", lambda page: page["members"])
-        assert programs.output("look up") == "10.0.0.1:8080\n"
+        assert programs.output("lookup") == "10.0.0.1:8080\n"
         programs.terminate(process)
     assert [member["state"] for member in programs.api("GET", "groups/web/members")["members"]] == ["left"]
-    assert programs.output("look up") == ""
+    assert programs.output("lookup") == ""

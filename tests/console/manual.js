@@ -38,7 +38,7 @@ export async function theSearchPutsTheRightPageFirst(t) {
   const page = await openManual(t, "");
   const pages = {
     cron: "schedules", '"lock_held"': "reference/errors", mutex: "locks", "what does lock_held mean?": "reference/errors",
-    celery: "libraries/python/celery", link_flapping: "reference/problems", "run one job on one machine": "run-one-job",
+    celery: "libraries/python/celery", link_flapping: "reference/problems", "run one job on one machine": "locks",
   };
   for (const [query, path] of Object.entries(pages)) {
     await page.getByLabel("Search the manual").fill(query);

@@ -1,6 +1,6 @@
 """Installs each client library outside the checkout, as a user would, and takes a lock with it.
 
-The programs are those of api/guide/run-one-job.md. Only build tools come from package registries.
+The programs are those of api/guide/locks.md and deploy/examples/programs. Only build tools come from package registries.
 """
 
 import json

@@ -47,7 +47,7 @@ class Site(contextlib.ExitStack):
         nginx = self.enter_context(Proxy("nginx", directory / "nginx", text.replace("8080", "127.0.0.1:PORT")))
         self.spawn("watch", "/groups/web", *endpoints(*self.node_ports), "--", "sh", EXAMPLE / "reload.sh", "web", servers,
                    "-p", nginx.directory, "-c", nginx.conf, "-e", "stderr")
-        text = re.search(r"(?s)```haproxy\n(.*?)```", (GUIDE / "dns.md").read_text())[1].replace("7453", str(self.dns.port))
+        text = re.search(r"(?s)```haproxy\n(.*?)```", (GUIDE / "groups.md").read_text())[1].replace("7453", str(self.dns.port))
         text += "frontend front\n bind 127.0.0.1:PORT\n default_backend web\n"
         self.proxies = nginx, self.enter_context(Proxy("haproxy", directory / "haproxy", text))
 

@@ -54,7 +54,7 @@ def test_haproxy(node: Node, ports: dict[str, int], tmp_path: Path) -> None:
     join(node, "stable", f"localhost:{ports['stable']}", 100)
     with Dns(tmp_path, [node.port], "--resolve-hosts") as dns:
         dns.expect("web.group", ["127.0.0.1"])
-        site = re.findall(r"(?s)```haproxy\n(.*?)```", (GUIDE / "dns.md").read_text())[0].replace("7453", str(dns.port))
+        site = re.findall(r"(?s)```haproxy\n(.*?)```", (GUIDE / "groups.md").read_text())[0].replace("7453", str(dns.port))
         site += "frontend front\n bind 127.0.0.1:PORT\n default_backend web\n"
         with Proxy("haproxy", tmp_path / "haproxy", site) as proxy:
             until(lambda: shares(proxy, 1)["stable"], "HAProxy has the first member", pause_s=0.2)
@@ -78,7 +78,7 @@ def test_glibc_through_dnsmasq(tmp_path: Path) -> None:
     need_namespaces("--net", "--mount", "--pid", "--fork")
     (tmp_path / "resolv.conf").write_text("nameserver 127.0.0.1\n")
     (tmp_path / "hosts").write_text("127.9.0.3 c.web.test\n")
-    forwarding = re.findall(r"`(server=.*?)`", (GUIDE / "dns.md").read_text())[0]
+    forwarding = re.findall(r"`(server=.*?)`", (GUIDE / "groups.md").read_text())[0]
     script = f"""
         ip link set lo up && mount --bind resolv.conf /etc/resolv.conf && mount --bind hosts /etc/hosts || exit
         "$0" dns --single-address --resolve-hosts --endpoints "unix:$PWD/socket" &

@@ -1,5 +1,6 @@
 """Writes the pages of api/guide/reference/. README.md explains how to run it."""
 
+import json
 import re
 import tempfile
 from pathlib import Path
@@ -11,6 +12,7 @@ from tests.reference.markup import page, paragraph, table
 from tests.reference.metrics import metrics_page
 from tests.reference.operations import common_parameters, pages as operation_pages, paging_tables
 from tests.reference.problems import problems_page
+from tests.reference.protocol import protocol_page
 from tests.support.cluster import free_ports
 from tests.support.document import declare_defaults
 from tests.support.node import TOP, Client, Node
@@ -37,7 +39,8 @@ def all_pages(directory):
         document = declare_defaults(node.request("GET", "/v1/openapi.json")[2])
         general = {"errors.md": errors_page(document), "settings.md": settings_page(), "commands.md": commands_page(),
                    "metrics.md": metrics_page(node), "limits.md": limits_page(document),
-                   "problems.md": problems_page(node.request("GET", "/metrics")[2])}
+                   "problems.md": problems_page(node.request("GET", "/metrics")[2]),
+                   "http.md": protocol_page(document, json.loads((TOP / "api/openapi/base.json").read_bytes()))}
         operations = dict(sorted(operation_pages(document).items()))
     assert not general.keys() & operations.keys(), "a page of operations has the name of another page"
     index = page(

@@ -1,12 +1,12 @@
 """Checks that a program takes a lock with an installed client library."""
 
-import re
 import subprocess
 
 import pytest
 
 from tests.clients.driver import environment
-from tests.support.node import TOP, Node
+from tests.support.manual_programs import source_of
+from tests.support.node import Node
 
 
 def run(*command, cwd, **variables):
@@ -16,7 +16,7 @@ def run(*command, cwd, **variables):
 
 
 def program(fence):
-    return re.search(rf"(?ms)^```{fence}\n(.*?)^```$", (TOP / "api" / "guide" / "run-one-job.md").read_text())[1]
+    return source_of("job", fence)
 
 
 @pytest.fixture(scope="module")

@@ -23,7 +23,20 @@ static const struct usage usage = {
             "TAG.GROUP.group.DOMAIN\tThe same, among the members that have TAG\n"
             "ELECTION.leader.DOMAIN\tThe address that the leader has published as its value\n\n"
             "While the cluster is unreachable, groups keep their last known members, and queries for leaders "
-            "fail. Queries for other domains are refused. SIGHUP is ignored.",
+            "fail. Queries for other domains are refused. SIGHUP is ignored.\n\n"
+            "Records have a TTL of 0, and a name may be preceded by any _SERVICE._tcp or _SERVICE._udp. A "
+            "leader's value must be HOST or HOST:PORT. Letter case is ignored, and each part of a name can "
+            "have 63 bytes. If names collide, web wins over Web, and the group blue.web over the tag blue of "
+            "web.\n\nSRV records carry the port and the weight. If the weights differ, they are multiplied "
+            "by up to 256, because HAProxy divides them by 256. Its shares are exact for weights up to 255. "
+            "The first A or AAAA record is chosen by weight.\n\nA host name appears in SRV records, and as a "
+            "CNAME if no member has an IP address. Neither dnsmasq nor HAProxy follows it, and it can hide "
+            "the SRV records of a name without _SERVICE._tcp. --resolve-hosts looks up one address of each "
+            "family every 10 seconds.\n\nThe copy of the cluster's state is only in memory, and queries "
+            "return SERVFAIL until it is loaded. If the cluster becomes unreachable, queries for leaders "
+            "fail after at most 3 seconds. If the watched node hangs, groups can be about 7 seconds out of "
+            "date, or 25 if there are hundreds.\n\nAbove 1,232 bytes (512 without EDNS), clients must use "
+            "TCP. Above 64 KiB, or about 1,300 SRV records, each response has a random part of the members.",
     .options = {{"listen", "HOST:PORT",
                  "Address to listen on, or :PORT for all addresses (default: " DEFAULT_LISTEN ")", true},
                 {"domain", "NAME", "Domain to serve (default: " DEFAULT_DOMAIN ")", true},

@@ -1,5 +1,5 @@
 /* Ends the process when the grant of its hold stream may have expired. The deadline follows the rule in
- * api/guide/clients.md. */
+ * the description of lock.hold. */
 #ifndef COORDD_CLI_HOLD_DEADLINE_H
 #define COORDD_CLI_HOLD_DEADLINE_H
 

@@ -13,6 +13,7 @@ static const struct usage usage = {
     .json = true,
     .text = "Shows the problems and the nodes of the cluster, the Raft leader, and how many log entries each "
             "node is behind.\n"
+            "SILENT is the time since a node last responded to the leader.\n"
             "SCRUBBED is the time since the node last verified all of its data.\n"
             "Warns about each endpoint that belongs to a different cluster.\n"
             "Exits with 1 if the cluster has no leader. For a stricter check, use `coordd doctor`."};

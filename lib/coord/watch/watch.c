@@ -196,9 +196,15 @@ struct wait_args {
     uint64_t wait_ms;
 };
 static const struct field wait_fields[] = {
-    FIELD(1, TEXTS, wait_args, until, "until", .flags = FIELD_REQUIRED, .min = 1, .max = WATCH_SCOPES_MAX,
-          .about =
-              "The conditions to wait for, such as `lock:NAME:free`, `key:NAME:exists` or `revision:N`."),
+    FIELD(
+        1, TEXTS, wait_args, until, "until", .flags = FIELD_REQUIRED, .min = 1, .max = WATCH_SCOPES_MAX,
+        .about =
+            "The conditions to wait for, each of at most 255 bytes: `lock:NAME:free`; `election:NAME:leader` "
+            "(it has a leader); `key:NAME:exists`; `key:NAME:absent`; `key:NAME:=VALUE` (the value starts "
+            "after the first `:=`); `queue:NAME:empty` (all tasks have finished); `group:NAME:count:>=:N` "
+            "(at least N members are alive); `latch:NAME:open`; `counter:NAME:>=:N`; `counter:NAME:<=:N`; "
+            "`once:NAME:done`; `commit:NAME:decided`; and `revision:N` (the cluster has reached it). In the "
+            "URL, commas separate the conditions, so send a value that contains a comma in a JSON body."),
     FIELD(2, BOOL, wait_args, any, "any",
           .about = "Return as soon as any condition holds. By default, all must hold at the same revision."),
     FIELD(3, DURATION, wait_args, wait_ms, "wait", .max = 10 * 60 * 1000, .initial = 60 * 1000,
@@ -402,7 +408,13 @@ static const struct operation operations[] = {
      .about = "Streams changes to objects, in order and without gaps.",
      .description =
          "The response is a stream of Server-Sent Events, or NDJSON with `Accept: application/x-ndjson`. To "
-         "resume on any node, pass the last complete revision as `since`.",
+         "resume on any node, pass the last complete revision as `since`. "
+         "With Server-Sent Events, the type of a control message (`bookmark`, `reset` or `end`) appears in "
+         "the `event:` line, and a heartbeat can be a comment line. A node that does not reach `since` "
+         "within 2 seconds returns 503 `min_revision_ahead`, so try another. A node closes a stream whose "
+         "client leaves events unread for 10 seconds. If a key is not valid UTF-8, the `path` of its events "
+         "is an object with the field `base64`. A watch that can never match, such as `prefix=/v1/locks/`, "
+         "fails with 422.",
      .outcomes = "ok revision_gone lease_not_found lease_over senseless"},
     {.code = WATCH_KEYS_CODE,
      .name = "watch.keys",

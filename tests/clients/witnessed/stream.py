@@ -1,4 +1,4 @@
-"""Holds a lock with a hold stream, by the rules of api/guide/clients.md. The arguments are the nodes' addresses.
+"""Holds a lock with a hold stream, by the rules of api/guide/reference/lock.md. The arguments are the nodes' addresses.
 
 When its node shuts down, it takes all the time to stop that the last keepalive has promised."""
 

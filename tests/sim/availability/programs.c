@@ -1,4 +1,4 @@
-/* Clients that know all nodes, and follow the retry rules of api/guide/clients.md and the renewal schedule of
+/* Clients that know all nodes, and follow the retry rules of api/guide/conventions.md and the renewal schedule of
  * api/guide/grants.md. Each repeats one job. A run fails if one loses its grant, gets a final error, or needs
  * too long for a request. */
 #include "tests/sim/availability/availability.h"

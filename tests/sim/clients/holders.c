@@ -1,5 +1,5 @@
 /* Clients that hold locks and terms of office by their connection (lock.hold, election.hold), let go, are cut
- * off, or die. They follow the rule in api/guide/clients.md and know nothing else: they stop at an event that
+ * off, or die. They follow the rule in the description of lock.hold and know nothing else: they stop at an event that
  * ends the grant, at the end of the stream, or at the deadline that the last keepalive sets. */
 #include "tests/sim/clients/clients.h"
 

@@ -85,7 +85,10 @@ static const struct operation operations[] = {
                      .about = "Campaigns for leadership, optionally waiting to be elected.",
                      .description = "The term lasts until the leader resigns, its lease ends or its "
                                     "`max_hold` has passed. If the named lease already leads, the response "
-                                    "is 200, and the term continues with the new `priority` and `value`.",
+                                    "is 200, and the term continues with the new `priority` and `value`. "
+                                    "It keeps its `value` if the request has none. A candidate is recognized "
+                                    "by its lease, not by its name. A waiting candidate that campaigns again "
+                                    "keeps its place, unless it changes its `priority`.",
                      .outcomes = "created ok election_held too_many_waiters senseless wait_broken_off "
                                  "session_over lease_not_found lease_over lease_full"},
     {.code = ELECTION_RESIGN_CODE,
@@ -244,7 +247,10 @@ static const struct operation operations[] = {
          "The first event, `held`, contains the fencing token. An open stream does not prove that the term "
          "continues: the leader must stop when the `expires_in_ms` of the last `keepalive` event has passed. "
          "Resign with the token when you have stopped, because a closed stream frees the election only at "
-         "that time.",
+         "that time. "
+         "The events and the deadline are those of `lock.hold`, except that the end of the term is reported "
+         "as `ended`. A candidate with `ask_to_yield` causes a `yield` event only if it is first in the "
+         "queue when it campaigns.",
      .outcomes = "ok election_held too_many_waiters session_over"},
     {.code = 91,
      .name = "election.take",

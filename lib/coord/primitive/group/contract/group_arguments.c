@@ -276,8 +276,14 @@ static const struct field pick_fields[] = {
           .about = "Name of the group."),
     FIELD(2, CHOICE, group_pick_args, policy, "policy", .initial = POLICY_TWO_CHOICES,
           .choices = policy_choices,
-          .about = "Load-balancing policy. `two_choices` picks the less loaded of two random members, and "
-                   "`hash` picks the owner of `key`."),
+          .about = "Load-balancing policy. `two_choices` picks the less loaded of two members that are drawn "
+                   "at random by weight. `round_robin` picks each member in turn, and `weighted` a random "
+                   "one, both in proportion to weight. `random` ignores weights, and `hash` picks the owner "
+                   "of `key`. `least_loaded` picks the least loaded of all members, which suits a small "
+                   "number of long requests. It adds one request for each pick until the next heartbeat, so "
+                   "use `two_choices` for measures such as CPU usage. A member's load is `inflight` divided "
+                   "by `capacity` if it reports a capacity, otherwise `inflight` if that is above 0, and "
+                   "otherwise `load`. A member with twice the `weight` is expected to carry twice the load."),
     FIELD(3, TEXT, group_pick_args, key, "key", .max = 480,
           .about = "With `policy=hash`, the key whose owner is picked."),
     FIELD(4, TEXT, group_pick_args, zone, "zone", .max = 64, .about = "Zone of the caller."),

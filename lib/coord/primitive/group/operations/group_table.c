@@ -203,7 +203,10 @@ static const struct operation operations[] = {
                        .about = "Sends heartbeats for up to 10,000 members in one request.",
                        .description =
                            "The status is 200 even if some memberships have ended, so check `gone` and "
-                           "`refused`. The response does not report leadership, drains or broadcasts.",
+                           "`refused`. The response does not report leadership, drains or broadcasts. "
+                           "coordd lengthens the heartbeat interval of all members, up to 40% of the TTL, to "
+                           "keep the total near 20,000 heartbeats per second. For 100,000 members, use a TTL "
+                           "of at least 15 seconds.",
                        .outcomes = "ok"},
     [OP_DRAIN] =
         {.code = 188,
@@ -327,8 +330,13 @@ static const struct operation operations[] = {
      .apply = group_pick,
      .plain = "id address",
      .about = "Selects a member for the next request, by a load-balancing policy.",
-     .description = "If no member can be picked, the response is 503 `nobody_eligible`. Every node gives the "
-                    "same response, so trying another node does not help.",
+     .description =
+         "If no member can be picked, the response is 503 `nobody_eligible`. Every node gives the "
+         "same response, so trying another node does not help. "
+         "Traffic goes to the first of these ranks that has a member: healthy members; healthy standbys, "
+         "which have weight 0; and healthy members on probation. Only in panic mode, further ranks follow: "
+         "unhealthy or ejected members, then draining ones, and finally those that are suspect or stalled. "
+         "Standbys and members that are starting, draining or gone do not count toward the panic threshold.",
      .outcomes = "ok group_not_found senseless nobody_eligible"},
     {.code = 196,
      .name = "group.owners",
@@ -358,7 +366,12 @@ static const struct operation operations[] = {
      .refusal = &group_refused_record,
      .apply = group_report,
      .about = "Reports the results of calls to members, so that failing members can be ejected.",
-     .description = "The status is 200 even if some results were ignored, so check `unknown` and `refused`.",
+     .description =
+         "The status is 200 even if some results were ignored, so check `unknown` and `refused`. "
+         "An ejection needs the group setting `eject`, and by default two reporters, because one client's "
+         "own network could be at fault. An ejected member loses its hashed keys, but keeps its shards. "
+         "After `eject_for`, `group.pick` returns it for a few trial calls, marked with `probe`. Their "
+         "reported results decide whether it returns or is ejected for twice as long.",
      .outcomes = "ok group_not_found senseless"},
     {.code = 198,
      .name = "group.shards",
@@ -467,6 +480,9 @@ static const struct operation operations[] = {
      .apply = group_nginx,
      .type = "text/plain",
      .about = "Returns the members that can be picked as lines for an nginx upstream block.",
+     .description = "Members should join with an IP address, because nginx rejects host names that it cannot "
+                    "resolve. At most 10,000 members are listed. Addresses other than `HOST`, `HOST:PORT`, "
+                    "`[IPv6]:PORT` and `unix:/PATH` are skipped.",
      .outcomes = "ok group_not_found"},
     {.code = 206,
      .name = "group.http_sd",
@@ -482,7 +498,10 @@ static const struct operation operations[] = {
      .apply = group_http_sd,
      .type = "application/json",
      .about = "Returns the members as targets for Prometheus HTTP service discovery.",
-     .description = "Failed members are included, so that Prometheus can report them as down.",
+     .description = "Failed members are included, so that Prometheus can report them as down. "
+                    "The labels are `__meta_coordd_` followed by `group`, `member`, `zone`, `state`, "
+                    "`health`, `version` and `tags`, which looks like `,blue,eu,`. At most 10,000 members "
+                    "are listed. Addresses other than `HOST`, `HOST:PORT` and `[IPv6]:PORT` are skipped.",
      .outcomes = "ok group_not_found"},
     {.code = 204,
      .name = "group.fail",

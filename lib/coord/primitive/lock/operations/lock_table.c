@@ -134,7 +134,12 @@ static const struct operation operations[] = {
      .description =
          "The hold lasts until it is released, its lease ends or its `max_hold` has passed. If the named "
          "lease already holds the lock, the response is 200 and describes the existing hold. A request "
-         "for a stronger mode or more permits upgrades that hold and returns a new token.",
+         "for a stronger mode or more permits upgrades that hold and returns a new token. "
+         "An upgrade goes ahead of all waiters, and the earlier tokens stay valid. A weaker mode or fewer "
+         "permits downgrades the hold and keeps its token. A `meta` or `delay` in the request replaces the "
+         "old value, but a reentrant request never downgrades or shortens `delay`. `max_hold` cannot be "
+         "changed or restarted during a hold, and the next holder does not inherit it. A second waiting "
+         "request of one lease can replace the first, which then fails with `wait_broken_off`.",
      .outcomes =
          "created ok lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit "
          "too_many_waiters senseless wait_broken_off session_over lease_not_found lease_over lease_full"},
@@ -291,10 +296,26 @@ static const struct operation operations[] = {
      .refusal = &lock_held_record,
      .watch = lock_hold,
      .about = "Acquires a lock and holds it while the response stream stays open.",
-     .description = "The first event, `held`, contains the fencing token. An open stream does not prove that "
-                    "the lock is still held: the holder must stop when the `expires_in_ms` of the last "
-                    "`keepalive` event has passed. Release the lock with its token when you have stopped, "
-                    "because a closed stream frees it only at that time.",
+     .description =
+         "The first event, `held`, contains the fencing token. An open stream does not prove that "
+         "the lock is still held: the holder must stop when the `expires_in_ms` of the last "
+         "`keepalive` event has passed. Release the lock with its token when you have stopped, "
+         "because a closed stream frees it only at that time. "
+         "A `keepalive` follows `held` immediately, and then arrives every 2.5 seconds. Its `expires_in_ms` "
+         "is at most 9000, and counts from when the node wrote the event. The event may have been delayed, "
+         "so estimate that moment on your monotonic clock. Just before you send the request, set `written = "
+         "now` and `previous = 0`. At each keepalive, set `written = min(now, written + 1.001 * (elapsed_ms "
+         "- previous))`, then `previous = elapsed_ms` and `deadline = written + expires_in_ms`. The factor "
+         "allows for drift. If your network can delay every event by over half a second for 8 minutes, the "
+         "estimate is unsafe, so send renewals instead. Ignore `expires_in_ms` in `held`, and start working "
+         "only after the first keepalive, if its deadline is in the future. Stop at the deadline, with a "
+         "timer that fires even while you are blocked reading, and do not resume after a late keepalive. "
+         "Stop immediately if the stream closes, or at one of these events: `released`, `broken`, "
+         "`transferred`, `expired`, `client_gone` and `max_hold` give the reason why the hold has ended; "
+         "`lost` means that the node was partitioned or stalled, and the hold may have ended; and `end` "
+         "means that the node is shutting down or you have lost access, so stop and then close the stream. "
+         "`yield` asks you to release the lock. Ignore unknown event types. A library for Server-Sent Events "
+         "needs a listener for the type `keepalive`.",
      .outcomes = "ok lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit too_many_waiters "
                  "senseless session_over"},
     {.code = 52,

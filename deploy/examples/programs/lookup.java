@@ -1,0 +1,9 @@
+import coordd.*;
+
+public class Main {
+    public static void main(String[] args) throws InterruptedException {
+        try (Client client = Client.create(); Discovery web = client.discover("web")) {
+            web.pick().ifPresent(member -> System.out.println(member.address()));
+        }
+    }
+}
