@@ -16,4 +16,8 @@ def source_of(name: str, fence: str) -> str:
     page, position = PLACES[name]
     if blocks := re.findall(rf"(?ms)^```{fence}\n(.*?)^```$", (TOP / "api/guide" / f"{page}.md").read_text()):
         return str(blocks[position])
-    return (FILES / (TESTS[fence] if name == "test" else f"{name}.{fence}")).read_text()
+    if name == "test":
+        return (FILES / TESTS[fence]).read_text()
+    if fence == "java":  # The tests start the class Main.
+        return (FILES / f"{name.title()}.java").read_text().replace(f"class {name.title()}", "class Main")
+    return (FILES / f"{name}.{fence}").read_text()

@@ -1,7 +1,16 @@
-import static org.junit.jupiter.api.Assertions.*;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import coordd.*;
-import coordd.testing.*;
+import coordd.AttemptException;
+import coordd.Client;
+import coordd.HeldLock;
+import coordd.LostException;
+import coordd.NamedTask;
+import coordd.Option;
+import coordd.Task;
+import coordd.testing.CoorddExtension;
+import coordd.testing.GrantKind;
+import coordd.testing.TestNode;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;

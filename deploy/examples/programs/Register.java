@@ -1,7 +1,9 @@
-import coordd.*;
+import coordd.Client;
+import coordd.Member;
+import coordd.MemberOptions;
 import java.net.InetAddress;
 
-public class Main {
+public class Register {
     public static void main(String[] args) throws Exception {
         String host = InetAddress.getLocalHost().getHostName();
         Member me = Client.create().join("web", host, MemberOptions.defaults().address("10.0.0.1:8080"));

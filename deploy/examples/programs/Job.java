@@ -1,7 +1,11 @@
-import coordd.*;
+import coordd.Client;
+import coordd.HeldException;
+import coordd.HeldLock;
+import coordd.LockOptions;
+import coordd.Option;
 import java.time.Duration;
 
-public class Main {
+public class Job {
     public static void main(String[] args) throws InterruptedException {
         LockOptions options = LockOptions.exclusive().maxWait(Duration.ZERO);
         try (Client client = Client.create(); HeldLock held = client.lock("billing", options)) {

@@ -1,6 +1,9 @@
-import coordd.*;
+import coordd.Client;
+import coordd.LeadOptions;
+import coordd.Option;
+import coordd.Running;
 
-public class Main {
+public class Leader {
     public static void main(String[] args) throws InterruptedException {
         Client client = Client.create();
         Running candidate = client.lead("scheduler", LeadOptions.defaults().value("10.0.0.1:8080"), term -> {
