@@ -139,7 +139,9 @@ static void log_tls_errors(struct api *api, uint64_t now_ms)
              plain = now.wrong_plain - logged.wrong_plain;
     if (!(failed || tls || plain) || (logged_ms && now_ms < logged_ms + LOG_INTERVAL_MS)) return;
     if (failed)
-        LOG(WARN, "TLS handshakes with clients failed", {"times", log_number(failed)}, {"last", now.why});
+        LOG(WARN, "TLS handshakes with clients failed", {"times", log_number(failed)}, {"last", now.why},
+            {"do", "check that the clients have the CA, use a name in the node's certificate, and have valid "
+                   "certificates"});
     if (tls)
         LOG(WARN, "clients sent TLS to a plaintext address: use http:// in the clients, or set --tls-cert",
             {"times", log_number(tls)});

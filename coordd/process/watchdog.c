@@ -54,12 +54,12 @@ void watchdog_check(struct watchdog *watchdog)
     uint64_t now_ms = sample(watchdog), turn_ms = mailbox_view(watchdog->mailbox).turn_ms;
     if (turn_ms && is_stuck(watchdog, turn_ms, now_ms)) {
         LOG(ERROR, "the node thread is stuck, probably in disk I/O: exiting",
-            {"for_ms", log_number(now_ms - turn_ms)});
+            {"for_ms", log_number(now_ms - turn_ms)}, {"do", "check the kernel log"});
         _exit(1);
     }
     if (now_ms >= watchdog->commit_progress_ms + HUNG_COMMIT_MS) {
         LOG(ERROR, "a commit of the state is stuck, probably in disk I/O: exiting",
-            {"for_ms", log_number(now_ms - watchdog->commit_progress_ms)});
+            {"for_ms", log_number(now_ms - watchdog->commit_progress_ms)}, {"do", "check the kernel log"});
         _exit(1);
     }
 }

@@ -14,20 +14,32 @@ static const struct usage usage = {
     .text = "Declares the settings in JSON or YAML files, in directories of such files, or in standard input "
             "for -. A file has the sections queues, schedules, groups, quotas and policies. Each maps a name "
             "to the body of its PUT, so omitted settings return to their defaults.\n\n"
-            "All files are checked before anything changes. coordd export --settings prints such a file.",
+            "All files are checked before anything changes. coordd export --settings prints such a file. The "
+            "check of the limit on schedules counts only those that you may read. Up to 200 changes normally "
+            "share one transaction. More are committed in several, so repeat an interrupted command.\n\n"
+            "In a directory, the .yaml, .yml and .json files are read recursively, except for hidden ones. "
+            "Declare each object only once. A YAML file can have several documents, anchors and <<, and "
+            "sections that start with x- are ignored. Put quotes around cron patterns, and around ambiguous "
+            "strings such as no, 010 and 12:30.",
     .options = {
         {"owner", "NAME",
          "Record what is applied under this name, reset and prune only what this owner applied, and reject "
          "the objects of other owners (recommended)",
          true},
         {"diff", NULL,
-         "Only print the differences; exit with 1 if there are any, and with 2 or more on an error", true},
+         "Only print the differences; exit with 1 if there are any, and with 2 or more on an error. It shows "
+         "the next five times of a changed cron schedule. It needs only read permission, but with manage it "
+         "also finds contradictory settings",
+         true},
         {"prune", "PREFIX",
          "Delete undeclared objects whose names start with PREFIX; '*' matches all names. Without --owner, "
-         "this covers all objects in the sections that the files have",
+         "this covers all objects in the sections that the files have. A queue that the files name as a "
+         "schedule's queue or as a dead_letter stays. An empty file prevents all pruning",
          true},
         {"force", NULL,
-         "Also prune groups with live members, and queues that have tasks or are paused or draining", true}}};
+         "Also prune groups with live members, and queues that have tasks, even finished ones, or are paused "
+         "or draining. Otherwise such an object prevents all changes",
+         true}}};
 
 static bool is_owner_name(const char *name)
 {

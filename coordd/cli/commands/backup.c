@@ -48,12 +48,14 @@ static const struct usage usage = {
          true},
         {"validate", NULL,
          "Also run the checks of `coordd restore`. They unpack the backup next to FILE, or in $TMPDIR if "
-         "FILE is on a network file system. If they fail, the backup is kept as *.unvalidated, and replaces "
-         "no other backup",
+         "FILE is on a network file system. If they fail, or lack memory or disk space, the backup is kept "
+         "as *.unvalidated, and replaces no other backup. --pipe still receives it, unless it was found "
+         "invalid",
          true},
         {"pipe", "COMMAND",
          "Also pass the verified backup to this bash command on standard input, e.g. to encrypt and upload "
-         "it. $COORDD_BACKUP_NAME is its file name. If any program in COMMAND fails, the backup fails",
+         "it. $COORDD_BACKUP_NAME is its file name. If any program in COMMAND fails, the backup fails, which "
+         "a shell pipe cannot detect. With --keep, it then stays as *-unsent.backup until the next run",
          true}}};
 
 struct backup {

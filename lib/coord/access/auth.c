@@ -469,7 +469,8 @@ static const struct operation operations[] = {
      .args = &none_record,
      .apply = end,
      .about = "Turns access control off.",
-     .description = "Every client then has all permissions. Access control turns on again when a node starts "
+     .description = "Every client then has all permissions, but a port on a network serves only the admin "
+                    "unless --accept-access-gap lists it. Access control turns on again when a node starts "
                     "with an admin token.",
      .outcomes = "nothing"},
     {.code = 402,
@@ -618,7 +619,9 @@ static const struct operation operations[] = {
      .apply = token_rotate,
      .about = "Gives an access token a new secret and returns it.",
      .description = "The identity stays the same, and the old secret stays valid for the grace period. "
-                    "coordd cannot show the new secret again.",
+                    "coordd cannot show the new secret again. A rotation can shorten the grace period of "
+                    "older secrets, and a grace of 0 ends them all. The token cannot outlive the caller's "
+                    "own credential, and a rotation that would have to shorten its life fails with 403.",
      .outcomes = "ok token_not_found senseless secret_not_replayed"},
     {.code = AUTH_ADMINS_CODE,
      .name = "auth.admins",

@@ -13,8 +13,9 @@ enum { CLAIMS_MAX = 4096, BUDGET_INDEX_ROW = 10 };
 static const char *const scope_matches[] = {"exact", "list", NULL};
 static const struct field binding_fields[] = {
     FIELD(1, JSON, issuer_binding, claims, "claims", .flags = FIELD_REQUIRED, .max = CLAIMS_MAX,
-          .about =
-              "An object with the claims that a JWT must have. A string that ends in * matches by prefix."),
+          .about = "An object with the claims that a JWT must have. A string that ends in * matches by "
+                   "prefix. A nested object matches claims inside an object. Types must agree, so a string "
+                   "does not match a boolean. Scopes that are separated by spaces are all required."),
     FIELD(2, TEXTS, issuer_binding, policies, "policies", .flags = FIELD_REQUIRED, .min = 1,
           .max = ACCESS_POLICIES_MAX, .about = "The policies that a matching JWT receives."),
     FIELD(3, CHOICE, issuer_binding, scope_match, "scope_match", .choices = scope_matches, .level = 6,

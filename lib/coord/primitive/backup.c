@@ -34,7 +34,9 @@ static const struct operation operations[] = {
                 .about = "Downloads a backup of all data in the cluster.",
                 .description =
                     "The backup contains every write that was acknowledged before the request, and `coordd "
-                    "restore` reads it. It also works if the disk of the node is full. Prefer `coordd "
+                    "restore` reads it. The node first writes it to its own disk, and aborts the download if "
+                    "that disk fills up, so check `Content-Length`. A node without space streams the backup "
+                    "instead, and aborts if the client stops reading for a minute. Prefer `coordd "
                     "backup`, which also verifies the file. The permission `operate` on `/cluster/backup` is "
                     "sufficient.",
                 .outcomes = "ok"},

@@ -38,8 +38,14 @@ static const struct operation operations[] = {
      .apply = quota_put,
      .flags = OPERATION_GROWS,
      .about = "Limits the total size of the objects in a set of paths.",
-     .description = "A request that would add data above `max_bytes` fails with 507. Task results and dead "
-                    "letters are counted, but never rejected. The caller also needs `manage` on the paths.",
+     .description =
+         "A request that would add data above `max_bytes` fails with 507. Some requests fail only above "
+         "twice `max_bytes`: those for locks, elections, groups, barriers, rate limits, leases and small "
+         "ephemeral or container znodes, transactions that complete a task, and requests whose `on_expire` "
+         "would write to the quota. Scheduled runs are postponed above that size. Task results, dead "
+         "letters, `on_expire` actions and transactions that free as much as they add are counted, but never "
+         "rejected. A full quota deletes done, cancelled and expired tasks without a result, unless their "
+         "queue sets `retain_done` or `retain_cancelled`. The caller also needs `manage` on the paths.",
      .outcomes = "ok created precondition_failed senseless"},
     {.code = 482,
      .name = "quota.get",
