@@ -1,4 +1,4 @@
-# Adds TLS to docker-compose.yml, and replaces its secrets. secure.md has the commands.
+# Adds TLS to docker-compose.yml, and replaces its secrets. api/guide/secured-cluster.md has the commands.
 # SECRETS_DIR is the absolute path of a directory that secrets.sh has filled.
 
 x-settings: &settings
@@ -20,7 +20,7 @@ services:
     command:
       - |
         copy() {
-          [ -d "/secrets/$$1" ] || { echo "SECRETS_DIR has no directory $$1: see deploy/secure.md" >&2; exit 1; }
+          [ -d "/secrets/$$1" ] || { echo "SECRETS_DIR has no directory $$1: see api/guide/secured-cluster.md" >&2; exit 1; }
           install -d -o "$$3" -g "$$3" -m 0700 "/volumes/$$2"
           install -C -o "$$3" -g "$$3" -m 0600 "/secrets/$$1"/* "/volumes/$$2"
         }

@@ -1,4 +1,4 @@
-"""Follows the page "All nodes crash" with its own commands, while clients write. Only the values of step 2 are replaced."""
+"""Follows "All nodes crash" in recovery.md with its own commands, while clients write. Only the values of step 2 are replaced."""
 
 import itertools
 import re
@@ -116,7 +116,7 @@ def drill(tmp_path: Path) -> Iterator[Drill]:
 
 
 def steps(deployment: str) -> dict[int, str]:
-    blocks = [example.match["script"] for example in examples("all-nodes-crash.md", HEADINGS[deployment])]
+    blocks = [example.match["script"] for example in examples("recovery.md", HEADINGS[deployment])]
     return dict(zip(range(1, 6), blocks if len(blocks) > 1 else re.split(r"# Step \d\n", blocks[0])[1:], strict=True))
 
 

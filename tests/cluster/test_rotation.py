@@ -1,4 +1,4 @@
-"""Rotates every credential of a cluster under load, as api/guide/rotation.md describes it.
+"""Rotates every credential of a cluster under load, as api/guide/security.md describes it.
 
 Each kind of credential is a generator in ROTATIONS. It changes files or calls the API, and then yields. After each round of
 yields, the test makes all nodes load the files. After its last yield, a generator checks whether the old credential is accepted.

@@ -1,4 +1,4 @@
-"""The commands of api/guide/secured-cluster.md and rotation.md set up a cluster with TLS, and rotate its credentials."""
+"""The commands of api/guide/secured-cluster.md and security.md set up a cluster with TLS, and rotate its credentials."""
 
 import re
 
@@ -9,8 +9,8 @@ from tests.support.node import until
 
 SETUP = ["1. Create the certificates and secrets", "2. Configure and start the nodes", "3. Check the cluster",
          "4. Give an application a token"]
-ROTATION = ["Rotate certificates and secrets", "Certificates and CAs", "Cluster secret and admin token",
-            "Switch to the new credentials", "Remove the old credentials"]
+ROTATION = ["Renew the certificates", "1. Accept the old and the new credentials", "2. Switch to the new credentials",
+            "3. Remove the old credentials"]
 
 
 def call_by_name(machines, ca="secrets", token="secrets"):
@@ -44,7 +44,7 @@ def test_the_page_renews_expired_certificates(tmp_path):
                     -copy_extensions copy -CA $ca.pem -CAkey $ca.key -out machines/10.0.0.$i/etc/${pair%:*}.pem
             done; ssh root@10.0.0.$i systemctl restart coordd; done""")
         until(lambda: "exit 60" in call_by_name(machines), "the certificate is rejected", pause_s=0.05)
-        machines.follow("rotation.md", "Renew expired certificates")
+        machines.follow("security.md", "Renew expired certificates")
         assert "paid" in machines.run("coordd get order")
 
 
@@ -52,9 +52,10 @@ def test_the_page_renews_expired_certificates(tmp_path):
 def test_the_page_rotates_all_credentials(tmp_path):
     with Machines(tmp_path, 3) as machines:
         machines.follow("upgrade.md", "Restart without downtime")
-        machines.follow("secured-cluster.md")
-        machines.follow("rotation.md")
-        machines.follow("../../deploy/secure.md", "Create the files with openssl")
+        for heading in SETUP:
+            machines.follow("secured-cluster.md", heading)
+        for heading in ROTATION:
+            machines.follow("security.md", heading)
         assert '"identity":"admin"' in call_by_name(machines)
         assert "unauthenticated" in call_by_name(machines, token="old")
         assert "exit 60" in call_by_name(machines, ca="old")
@@ -63,13 +64,13 @@ def test_the_page_rotates_all_credentials(tmp_path):
 
 @pytest.mark.campaign
 def test_the_page_rotates_only_the_cluster_secret(tmp_path):
-    keep_the_others = re.search(r"`(mkdir -m 700 new .*?)`", (GUIDE / "rotation.md").read_text())[1]
+    keep_the_others = re.search(r"`(mkdir -m 700 new .*?)`", (GUIDE / "security.md").read_text())[1]
     with Machines(tmp_path, 3) as machines:
         for heading in SETUP:
             machines.follow("secured-cluster.md", heading)
         machines.follow("upgrade.md", "Restart without downtime")
         machines.run(keep_the_others)
         for heading in ROTATION:
-            machines.follow("rotation.md", heading)
+            machines.follow("security.md", heading)
         assert '"identity":"admin"' in call_by_name(machines, ca="old", token="old")
         assert (machines.machine(1) / "etc" / "cluster-secret").read_text() != (tmp_path / "old" / "cluster-secret").read_text()

@@ -60,10 +60,10 @@ export async function anExampleIsHighlightedAndCopied(t) {
   assert.notEqual(await colour("pre .string"), await colour("pre"));
 }
 
-export async function theTableOfAlertsFitsAPhone(t) {
+export async function aTableFitsAPhone(t) {
   const page = await openManual(t, "monitoring.html");
   await page.setViewportSize({ width: 360, height: 740 });
-  assert.ok(await page.locator("table", { hasText: "CoorddProblem" }).evaluate((table) => table.scrollWidth <= table.clientWidth));
+  assert.ok(await page.locator("table", { hasText: "/v1/slow-requests" }).evaluate((table) => table.scrollWidth <= table.clientWidth));
 }
 
 export async function campaignEveryPageOfTheManualFitsAPhone(t) {

@@ -64,7 +64,7 @@ def https(secrets, host, port, who, method, path, body=None, name=None):
 
 
 def secured_settings(text, name, listen, peer_listen, members):
-    """Edits the text of coordd.conf as deploy/secure.md describes."""
+    """Edits the text of coordd.conf as its comments describe."""
     for key, value in {"listen": listen, "name": name, "peer-listen": peer_listen, "initial-cluster": members}.items():
         text = re.sub(f"^# {key} = .*", f"{key} = {value}", text, count=1, flags=re.M)
     return re.sub(r"^# (?=(tls-|peer-|admin-token-file|cluster-secret-file)\S* = )", "", text, flags=re.M)

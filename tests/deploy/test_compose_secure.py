@@ -1,11 +1,12 @@
-"""The commands of deploy/secure.md secure a Compose cluster that is in use."""
+"""The commands of api/guide/secured-cluster.md secure a Compose cluster that is in use."""
 
 import os
 import ssl
 
 import pytest
 
-from tests.deploy.conftest import PORTS, PROJECT, Compose, code_blocks, docker, https, inspect, run
+from tests.cluster.machines import examples
+from tests.deploy.conftest import PORTS, PROJECT, Compose, docker, https, inspect, run
 from tests.support.node import TOP, until
 from tests.support.prometheus import all_up, prometheus_image  # noqa: F401
 
@@ -24,7 +25,8 @@ def test_tls_and_access_control(tmp_path, monkeypatch):
         generated = compose.admin["Authorization"]
         token = compose.request("n1", "POST", "/v1/locks/kept/acquire?ttl=1h")[2]["token"]
         compose.files.append(TOP / "deploy" / "docker-compose.secure.yml")
-        commands = code_blocks("secure.md", "Compose")[0].replace("$HOME", str(tmp_path)).replace("up -d", "up -d --no-build")
+        commands = examples("secured-cluster.md", "Compose")[0].match["script"]
+        commands = commands.replace("$HOME", str(tmp_path)).replace("up -d", "up -d --no-build")
         commands = commands.replace("docker compose", f"{os.environ.get('COMPOSE', 'docker-compose')} -p {PROJECT}")
         commands = commands.replace("curl ", "curl --fail --retry 30 ")
         run("bash", "-euc", commands, cwd=TOP)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.cluster.machines import examples
 from tests.deploy.conftest import TREES, code_blocks, https, run, secured_settings
 from tests.deploy.released_files import released_deploy
 from tests.support.node import BROKEN, Client, until
@@ -302,7 +303,7 @@ def test_a_cluster_with_its_secret(machines):
 
 @pytest.mark.campaign
 def test_a_cluster_with_tls_and_access_control(machines):
-    """Follows deploy/secure.md on machines that have each run a single node. n1 keeps its data."""
+    """Secures machines that have each run a single node. n1 keeps its data."""
     addresses = {f"n{i}": f"127.0.1.{i}" for i in (1, 2)}
     members = ",".join(f"{name}={address}:7401" for name, address in addresses.items())
     running = {name: machines(name) for name in addresses}
@@ -332,6 +333,7 @@ def test_a_cluster_with_tls_and_access_control(machines):
         assert request(address, "prometheus", "GET", "/metrics")[0] == 200
         assert request(address, None, "GET", "/v1/locks")[0] == 401
         running[name]("coordd", "health", "--endpoints", f"http://{address}:7400")
-    commands = code_blocks("secure.md", "Next steps")[0].replace("localhost", addresses["n1"])
-    assert "n2" in running["n1"]("env", "HOME=/root", "bash", "-ec", commands)
+    commands = examples("secured-cluster.md", "3. Check the cluster")[0].match["script"]
+    commands = commands.replace(",https://10.0.0.3:7400", "").replace("10.0.0.", "127.0.1.")
+    assert "n2" in running["n1"]("bash", "-ec", commands.replace("$PWD/secrets", "/root/coordd-secrets"))
     until(lambda: "access denied" in running["n1"]("journalctl", "-u", "coordd", "--no-pager"), "the journal has the audit log")

@@ -1,4 +1,4 @@
-"""Runs the Kubernetes commands of api/guide/jwt.md against a real kube-apiserver and etcd on loopback."""
+"""Runs the Kubernetes commands of api/guide/access.md against a real kube-apiserver and etcd on loopback."""
 
 import json
 import os
@@ -22,7 +22,7 @@ from tests.support.node import TOP, Node, binary, until
 pytestmark = [pytest.mark.campaign, pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")]
 
 ADMIN, KUBERNETES_ADMIN = "an-admin-token-for-tests", "a-kubernetes-admin-token"
-REGISTER, LOCK, ROTATE = re.findall(r"(?ms)^```bash\n(.*?)^```$", (TOP / "api" / "guide" / "jwt.md").read_text())
+REGISTER, LOCK, ROTATE = re.findall(r"(?ms)^```bash\n(.*?)^```$", (TOP / "api" / "guide" / "access.md").read_text())
 
 
 @contextmanager

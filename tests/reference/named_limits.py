@@ -96,7 +96,7 @@ NAMED_LIMITS = {
         ("lib/base/jwt.h", "JWT_AUDIENCES_MAX", "", "Audiences of one JWT"),
         ("lib/coord/issuer/issuer_verify.c", "MATCHES_MAX", "", "Bindings that one JWT matches"),
         ("lib/coord/journal/journal.h", "JOURNAL_KEPT", "",
-         "Entries in each [audit](../audit.md) history; a large entry counts as several"),
+         "Entries in each [audit](../access.md#the-audit-trail) history; a large entry counts as several"),
         ("lib/coord/journal/journal.h", "JOURNAL_TEXT_MAX", "bytes",
          "Size of a string in an audit entry; a longer one is truncated"),
     ],
