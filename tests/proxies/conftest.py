@@ -12,9 +12,11 @@ LANGUAGES = {"nginx": "nginx", "haproxy": "haproxy", "caddy": "caddy", "apache2"
 
 
 def site(name, *ports, block=0):
-    """What the page gives for that proxy, in front of these nodes (three). Block 1 replaces two lines of block 0."""
+    """What the page gives for that proxy, in front of these nodes (three). Block 1 adds nginx's path prefix."""
     blocks = re.findall(rf"(?ms)^```{LANGUAGES[name]}\n(.*?)^```$", (GUIDE / "proxies.md").read_text(encoding="utf-8"))
-    text = blocks[0].replace("    location / {\n        proxy_pass http://coordd;\n", blocks[block]) if block else blocks[0]
+    text = blocks[0]
+    if block:
+        text = blocks[1] + text.replace("    location / {\n        proxy_pass http://coordd;\n", blocks[2])
     for number, port in enumerate(ports, 1):
         text = text.replace(f"10.0.0.{number}:7400", f"127.0.0.1:{port}")
     for public, here in ((" :80 ", " 127.0.0.1:PORT "), ("listen 80 ", "listen 127.0.0.1:PORT "), ("*:80>", "*:PORT>"),
