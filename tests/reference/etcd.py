@@ -6,7 +6,7 @@ PERMISSIONS = [
     ("Range, or a comparison in a Txn",
      "`read` on the key, or on the longest prefix that the whole range shares. One range cannot span two rules."),
     ("Put, or DeleteRange of one key", "`use`, and also `read` with `prev_kv`"),
-    ("DeleteRange of a range", "`manage` on the range's prefix. The request is [audited](../audit.md)."),
+    ("DeleteRange of a range", "`manage` on the range's prefix. The request is [audited](../access.md#the-audit-trail)."),
     ("Compact", "`manage` on `/kv/*`. The request is audited."),
     ("Watch", "`read` on at least part of the range's prefix. The watch omits the keys that the client may not read."),
     ("Lock, Campaign", "`read` and `use` on the keys under `NAME/`"),
@@ -38,7 +38,7 @@ MISSING = [
 LIMITS = [
     ("The name of a lock or an election", "4,079 bytes, or 4,078 with a negative lease ID"),
     ("A request", "The maximum size of a value, plus 16 KiB"),
-    ("DeleteRange", "Any size, but a large one is [not atomic](../keys.md#larger-ranges)."),
+    ("DeleteRange", "Any size, but a large one is [not atomic](kv.md#kvdelete_prefix)."),
     ("A Txn, or a DeleteRange with `prev_kv`",
      "[`--etcd-txn-max-mb`](settings.md). With 2 GiB of memory, one request can return 128 MiB, read about 200,000 keys "
      "or delete about 80,000. Every node stalls while it applies a write, so raise `--election-timeout-ms` in proportion."),
@@ -87,7 +87,7 @@ DIFFERENCES = [
     "the error statuses of etcd 3.4.",
     "The health endpoints ignore `exclude` and `verbose`, and single checks have no URLs. Responses are never compressed.",
     "Sorting by anything but the key inspects the whole range, and fails if the keys exceed the node's [bytes in "
-    "flight](../sizing.md#bytes-in-flight).",
+    "flight](limits.md#bounded-resources).",
     "A Watch stream ends with `Unavailable` if its node [cannot keep up](../monitoring.md#health-endpoints), if the "
     "client reads too slowly while memory is short, or if the client loses its permission. As in etcd, watches and lock "
     "waits outlast an outage unless they require a leader. However, a node that may be partitioned ends those of Go, Java "

@@ -1,4 +1,4 @@
-/* The audit trail in the node's log (api/guide/audit.md): the actions of clients (operation_is_audited), and
+/* The audit trail in the node's log (api/guide/access.md): the actions of clients (operation_is_audited), and
  * the requests that access control rejected. The line of an action that needs `manage` or `operate` is never
  * dropped. All other lines are rate-limited, because any client can cause them. */
 #ifndef COORDD_NODE_REQUEST_ACCESS_AUDIT_H
