@@ -11,7 +11,7 @@ PERMISSIONS = [
     ("Watch", "`read` on at least part of the range's prefix. The watch omits the keys that the client may not read."),
     ("Lock, Campaign", "`read` and `use` on the keys under `NAME/`"),
     ("LeaseKeepAlive, LeaseRevoke, LeaseTimeToLive",
-     "None for the identity that granted the lease. For other identities, see [leases](../access.md#leases)."),
+     "None for the identity that granted the lease. For other identities, see [leases](../access.md#ownership)."),
     ("MemberList", "A credential with any rule, or `read` on `/cluster`"),
     ("LeaseLeases; HashKV; UserList; RoleList", "`read` on `/leases/*`; `/kv/*`; `/auth/tokens/*`; `/auth/policies/*`"),
     ("Snapshot, MoveLeader, MemberRemove, MemberPromote", "`operate` on `/cluster`"),
