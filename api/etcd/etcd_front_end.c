@@ -99,6 +99,7 @@ static bool open_transport(struct connection *connection, bool http2)
                                         .pages = &shared->pages,
                                         .connection = &connection->client,
                                         .certificate = connection_certificate(connection),
+                                        .tls = h2o_tls(connection->socket),
                                         .context = connection,
                                         .on_output = on_output,
                                         .lacking = lacking});

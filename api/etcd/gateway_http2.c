@@ -102,7 +102,8 @@ void gateway_stream_request_page(struct grpc_stream *stream)
 static struct problem check_head(const struct grpc *grpc, const struct page *page,
                                  const struct gateway_route *route)
 {
-    struct request_head head = {.method = buffer_slice(&grpc->head.verb),
+    struct request_head head = {.tls = grpc->options.tls,
+                                .method = buffer_slice(&grpc->head.verb),
                                 .host = buffer_slice(&grpc->head.authority),
                                 .origin = buffer_slice(&grpc->head.origin),
                                 .site = buffer_slice(&grpc->head.site),

@@ -18,11 +18,13 @@ enum {
 };
 
 struct grpc;
+struct ssl_st; /* OpenSSL's SSL */
 
 struct grpc_options {
     struct rpc_host *host;
     struct client_connection *connection;
     struct slice certificate; /* the name in the client's certificate; it must outlive the connection */
+    const struct ssl_st *tls; /* NULL without TLS */
     const struct origin_check *origin_check; /* for requests that a browser could send */
     const struct pages *pages;
     void *context;

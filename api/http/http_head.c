@@ -157,6 +157,7 @@ static void read_absolute(struct request_head *head)
 struct request_head read_head(h2o_req_t *req)
 {
     struct request_head head = {
+        .tls = h2o_tls(connection_of(req)->socket),
         .method = slice_of_iovec(req->input.method),
         .target = slice_of_iovec(req->input.path),
         .version = req->version,

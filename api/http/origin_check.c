@@ -4,6 +4,8 @@
 #include "base/memory.h"
 
 #include <arpa/inet.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 
 enum { HOST_MAX = 255 };
@@ -95,7 +97,21 @@ static bool is_listed(const struct origin_check *gate, struct slice name)
     return false;
 }
 
-static bool is_allowed_address(const struct origin_check *gate, struct slice name)
+/* A wildcard does not count, because others may control the DNS records of some names that it covers. OpenSSL
+ * would match a name that starts with a dot against every subdomain. */
+static bool has_name(X509 *certificate, struct slice name)
+{
+    return certificate && name.data[0] != '.' &&
+           X509_check_host(certificate, (const char *)name.data, name.size,
+                           X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+}
+
+static bool has_address(X509 *certificate, const void *address, size_t size)
+{
+    return certificate && X509_check_ip(certificate, address, size, 0) == 1;
+}
+
+static bool is_allowed_address(const struct origin_check *gate, X509 *certificate, struct slice name)
 {
     char text[INET6_ADDRSTRLEN + 2];
     if (name.size >= sizeof text) return false;
@@ -107,15 +123,18 @@ static bool is_allowed_address(const struct origin_check *gate, struct slice nam
     struct in6_addr address;
     if (six)
         return inet_pton(AF_INET6, text, &address) == 1 &&
-               (gate->any_address || IN6_IS_ADDR_LOOPBACK(&address));
+               (gate->any_address || IN6_IS_ADDR_LOOPBACK(&address) ||
+                has_address(certificate, &address, sizeof address));
     if (inet_pton(AF_INET, text, &four) != 1) return false;
-    return gate->any_address || ntohl(four.s_addr) >> 24 == 127;
+    return gate->any_address || ntohl(four.s_addr) >> 24 == 127 ||
+           has_address(certificate, &four, sizeof four);
 }
 
 static bool check_host(const struct origin_check *gate, const struct request_head *head,
                        struct problem *problem)
 {
     struct slice name;
+    X509 *certificate = head->tls ? SSL_get_certificate(head->tls) : NULL;
     if (!head->host.data && head->version < HEAD_VERSION_1_1) return true; /* no browser asks so */
     if (!head->host.data) {
         problem->outcome = OUTCOME_BAD_REQUEST;
@@ -123,7 +142,8 @@ static bool check_host(const struct origin_check *gate, const struct request_hea
     } else if (!host_name(head->host, &name)) {
         problem->outcome = OUTCOME_BAD_REQUEST;
         problem->detail = SLICE("the Host header is malformed");
-    } else if (gate->any || is_listed(gate, name) || is_allowed_address(gate, name)) {
+    } else if (gate->any || is_listed(gate, name) || is_allowed_address(gate, certificate, name) ||
+               has_name(certificate, name)) {
         return true;
     } else {
         problem->outcome = OUTCOME_BAD_HOST;

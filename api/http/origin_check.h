@@ -13,7 +13,10 @@ enum {
     HEAD_VERSION_1_1 = 0x101
 };
 
+struct ssl_st; /* OpenSSL's SSL */
+
 struct request_head {
+    const struct ssl_st *tls;    /* the connection's TLS, or NULL */
     struct slice method, target; /* `target` is the path and the query as they were sent. */
     struct slice host;           /* `data` is NULL if the client sent no Host. */
     struct slice origin, site;   /* Origin and Sec-Fetch-Site; empty if absent */
@@ -40,6 +43,7 @@ struct origin_check;
  *
  * - localhost, loopback addresses, `node`, the hosts in `listen` and the comma-separated `hosts`
  * - any IP address, if the node listens on all addresses
+ * - over TLS, the alternative names of the node's certificate, without expanding wildcards
  * - anything, if `hosts` contains "*" */
 struct origin_check *origin_check_new(const char *listen, const char *node, const char *hosts);
 void origin_check_free(struct origin_check *check);

@@ -9,6 +9,7 @@ import pytest
 from tests.etcd.client import prefix_range, to_json
 from tests.etcd.http2 import Connection
 from tests.etcd.messages import METHODS
+from tests.support.authority import Authority, client_context
 
 
 @pytest.fixture
@@ -44,6 +45,18 @@ def test_the_response_is_that_of_http_1(raw, gateway, request_):
 def test_a_rejected_request_has_an_error_status(raw, client, prefix, path, headers, status):
     assert raw.http("POST", path, body("Put", key=prefix), headers)[0] == status
     assert raw.call("Range", key=prefix) == ("OK", "") and not client.get(prefix)
+
+
+def test_a_host_in_the_certificate_is_accepted_in_both_versions_of_http(own_node, tmp_path):
+    authority = Authority(tmp_path, "ca")
+    certificate, key = authority.certificate("node", names="DNS:localhost,IP:127.0.0.1,DNS:etcd.example")
+    node = own_node("--tls-cert", str(certificate), "--tls-key", str(key), "--listen", "http://127.0.0.1:0")
+    gateway = node.gateway(context=client_context(authority.ca))
+    with Connection(node.etcd_port, tls=client_context(authority.ca)) as connection:
+        for host, status in ("etcd.example:2379", 200), ("other.example:2379", 403):
+            assert connection.http("GET", "/version", b"", {":authority": host})[0] == status
+            gateway.headers["Host"] = host
+            assert gateway.request("GET", "/version")[0] == status
 
 
 def test_an_error_has_a_length(raw):

@@ -63,6 +63,26 @@ def test_requests(tmp_path, version):
         assert put_too_much(node.connect(version=version))[0] == 413
 
 
+def test_a_host_in_the_certificate_is_accepted_over_tls(tmp_path):
+    with Secure(tmp_path) as node:
+        def status(host):
+            with contextlib.closing(node.connect()) as connection:
+                return ask(connection, headers={"Host": host})[0]
+
+        assert status("coordd.example") == 403
+        node.ours.certificate("node", subject="/CN=subject.example",
+                              names=NAMES + ",DNS:coordd.example,DNS:*.wild.example,IP:192.0.2.1,IP:2001:db8::1")
+        node.process.send_signal(signal.SIGHUP)
+        until(lambda: status("coordd.example") == 200, "the new certificate's name is accepted")
+        for host in "COORDD.example.:7400", "192.0.2.1:7400", "[2001:db8::1]:7400":
+            assert status(host) == 200, host
+        for host in ("other.example", "a.coordd.example", ".example", "subject.example", "a.wild.example", "192.0.2.2",
+                     "192.0.2.1.other.example", "192.0.2.1 .other.example"):
+            assert status(host) in (400, 403), host
+        assert ask(node.connect(), headers={"Host": "coordd.example", "Origin": "https://other.example"})[0] == 403
+        assert node.request("GET", "/v1/kv", headers={"Host": "coordd.example"})[2]["code"] == "bad_host"
+
+
 def test_the_console_address_keeps_the_ip_address_that_a_certificate_may_name(tmp_path):
     with Secure(tmp_path) as node:
         assert f"console=https://127.0.0.1:{node.secure_port()}/ui/" in node.log_text()
