@@ -4,6 +4,9 @@
 #include "base/blake2b.h"
 #include "coord/primitive/group/contract/group_arguments.h"
 #include "coord/primitive/group/contract/group_events.h"
+#include "coord/primitive/queue/contract/queue_events.h"
+#include "coord/primitive/queue/contract/task_group_fields.h"
+#include "coord/primitive/queue/rows/queue_tags.h"
 #include "coordd/watch/watch_internal.h"
 
 /* --- lists --- */
@@ -87,5 +90,32 @@ void polls_shards_changed(struct watches *watches, struct arena *arena, const st
         for (size_t i = 0; i < sizeof members / sizeof *members; i++)
             if (members[i].size)
                 polls_wake_path(watches, arena, member_path_of(arena, shard->group, members[i]));
+    }
+}
+
+/* --- one task group --- */
+
+bool poll_is_of_task_group(const struct call *call)
+{
+    return call->work.operation->args == &task_group_get_record;
+}
+
+void poll_add_queue_scope(struct call *call, struct watch_request *request)
+{
+    const struct task_group_args *args = call->work.args;
+    watch_scope_add(request, &call->arena, "/queues/", args->queue, false);
+}
+
+void polls_task_groups_changed(struct watches *watches, struct arena *arena, const struct event *events)
+{
+    const struct task_event *last = NULL;
+    for (; events; events = events->link.next) {
+        if (events->shape != queue_events[QUEUE_TASK_READY - 1].shape) continue;
+        const struct task_event *task = events->data;
+        if (!task->group.size ||
+            (last && slice_equal(last->group, task->group) && slice_equal(last->queue, task->queue)))
+            continue;
+        polls_wake_path(watches, arena, task_group_path(arena, task->queue, task->group));
+        last = task;
     }
 }

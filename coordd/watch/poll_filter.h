@@ -1,4 +1,4 @@
-/* Keeps the long poll of a filtered list waiting through changes that its filter excludes. */
+/* Keeps the long poll of a filtered list or of a task group waiting through changes that its filter excludes. */
 #ifndef COORDD_WATCH_POLL_FILTER_H
 #define COORDD_WATCH_POLL_FILTER_H
 
@@ -19,5 +19,11 @@ uint64_t poll_digest(const struct call *call, const struct answer *answer);
 bool poll_member_scope(struct call *call, struct watch_scope *scope);
 /* Wakes them if an event concerns their member. */
 void polls_shards_changed(struct watches *watches, struct arena *arena, const struct event *events);
+
+/* A poll of a task group waits under the group's path, although the events of its tasks have other paths. */
+bool poll_is_of_task_group(const struct call *call);
+/* Adds the path of the queue, whose settings and deletion concern all of its groups. */
+void poll_add_queue_scope(struct call *call, struct watch_request *request);
+void polls_task_groups_changed(struct watches *watches, struct arena *arena, const struct event *events);
 
 #endif

@@ -390,6 +390,7 @@ void watches_applied(struct watches *watches, struct arena *arena, uint64_t inde
     if (!watches->waiters.count) return;
     polls_leases_ended(watches, arena, leases);
     polls_shards_changed(watches, arena, events);
+    polls_task_groups_changed(watches, arena, events);
 }
 
 void watches_switched(struct watches *watches)

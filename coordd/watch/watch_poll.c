@@ -47,6 +47,7 @@ static bool is_unchanged(struct watches *watches, struct call *call, const struc
     if (call_waits_settled(call)) return answer->outcome == OUTCOME_OK && !operation->settled(answer->data);
     if (!call->work.since_given || !operation->object || answer->outcome == OUTCOME_SENSELESS) return false;
     if (answer->outcome == OUTCOME_LEASE_OVER) return false; /* for good: there is nothing to wait for */
+    if (answer->outcome == OUTCOME_QUEUE_NOT_FOUND && poll_is_of_task_group(call)) return false;
     if (answer->outcome == OUTCOME_UNAUTHENTICATED || answer->outcome == OUTCOME_FORBIDDEN) return false;
     if (call->work.since > watches->view.applied && !call->request.stale)
         return false; /* it was seen in another cluster */
@@ -169,6 +170,7 @@ static struct waiter *park_query(struct watches *watches, struct call *call, boo
         call->work.operation->watch(&call->arena, call->work.args, &request);
     else
         watch_object(&request, &call->arena, call->work.operation, call->work.args);
+    if (poll_is_of_task_group(call)) poll_add_queue_scope(call, &request);
     bool narrowed = is_current && poll_member_scope(call, &request.scopes[0]);
     struct waiter *waiter = park(watches, call, &request);
     waiter->narrowed = narrowed;

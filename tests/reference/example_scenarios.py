@@ -108,6 +108,12 @@ def queues(api):
     api.show("queue.release", **claim)
     api.show("queue.cancel", queue="mail", id=claim["id"], reason="no longer needed")
     api.show("queue.redrive", queue="mail")
+    api.call("queue.enqueue", queue="hooks", payload={"event": "paid"}, group="acme")
+    api.show("queue.patch_group", queue="hooks", group="acme", paused=True)
+    api.show("queue.get_group", queue="hooks", group="acme")
+    api.show("queue.list_groups", queue="hooks")
+    api.show("queue.cancel_many", queue="hooks", group="acme", reason="account closed")
+    api.call("queue.delete", queue="hooks")
     tasks = [{"payload": {"to": "ann@example.com"}}, {"payload": {"to": "bob@example.com"}}]
     api.show("queue.enqueue", as_operation="queue.enqueue_many", queue="mail", body=tasks)
     for operation in ("queue.pause", "queue.resume", "queue.drain", "queue.purge"):

@@ -439,7 +439,7 @@ bool setting_null(struct setting *setting, const struct field *field)
     if (!record_changes(setting->record)) return true;
     if (field->flags & FIELD_REQUIRED)
         return complain(setting, field, "cannot be null, because it has no default");
-    if (field->initial) put_default(setting, field);
+    put_default(setting, field);
     return once(setting, field);
 }
 

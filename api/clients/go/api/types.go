@@ -2256,6 +2256,26 @@ type TaskTold struct {
 	Warning         string `json:"warning,omitempty"`
 }
 
+type QueueCancelManyArgs struct {
+	Queue      string         `json:"queue"`
+	Group      string         `json:"group"`
+	Reason     string         `json:"reason,omitempty"`
+	Grace      *time.Duration `json:"grace,omitempty"`
+	Limit      *int64         `json:"limit,omitempty"`
+	Cursor     string         `json:"cursor,omitempty"`
+	DryRun     *bool          `json:"dry_run,omitempty"`
+	AssumeDead *bool          `json:"assume_dead,omitempty"`
+}
+
+type QueueCancelledMany struct {
+	Queue     string `json:"queue"`
+	Cancelled int64  `json:"cancelled"`
+	Requested int64  `json:"requested"`
+	More      bool   `json:"more"`
+	Cursor    string `json:"cursor"`
+	Warning   string `json:"warning,omitempty"`
+}
+
 type QueueClaimArgs struct {
 	Queue  string         `json:"queue"`
 	Worker string         `json:"worker,omitempty"`
@@ -2522,6 +2542,41 @@ type QueueGetArgs struct {
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
+type QueueGetGroupArgs struct {
+	Queue       string         `json:"queue"`
+	Group       string         `json:"group"`
+	Consistency string         `json:"consistency,omitempty"`
+	MinRevision *int64         `json:"min_revision,omitempty"`
+	Since       *int64         `json:"since,omitempty"`
+	SinceTime   time.Time      `json:"since_time,omitempty"`
+	Wait        *time.Duration `json:"wait,omitempty"`
+}
+
+type TaskGroupConfig struct {
+	Concurrency int64 `json:"concurrency"`
+	Rate        int64 `json:"rate"`
+}
+
+type TaskGroup struct {
+	Queue      string           `json:"queue"`
+	Group      string           `json:"group"`
+	Scheduled  int64            `json:"scheduled"`
+	Blocked    int64            `json:"blocked"`
+	Ready      int64            `json:"ready"`
+	Claimed    int64            `json:"claimed"`
+	Done       int64            `json:"done"`
+	Dead       int64            `json:"dead"`
+	Cancelled  int64            `json:"cancelled"`
+	Expired    int64            `json:"expired"`
+	Length     int64            `json:"length"`
+	Paused     bool             `json:"paused"`
+	Config     *TaskGroupConfig `json:"config"`
+	Overrides  []string         `json:"overrides"`
+	Incomplete bool             `json:"incomplete"`
+	Revision   int64            `json:"revision"`
+	Warning    string           `json:"warning,omitempty"`
+}
+
 type QueueGetTaskArgs struct {
 	Queue       string         `json:"queue"`
 	ID          string         `json:"id"`
@@ -2624,23 +2679,43 @@ type Queues struct {
 	Warning  string      `json:"warning,omitempty"`
 }
 
+type QueueListGroupsArgs struct {
+	Queue       string `json:"queue"`
+	Prefix      string `json:"prefix,omitempty"`
+	Limit       *int64 `json:"limit,omitempty"`
+	Cursor      string `json:"cursor,omitempty"`
+	OnlyPaused  *bool  `json:"only_paused,omitempty"`
+	Consistency string `json:"consistency,omitempty"`
+	MinRevision *int64 `json:"min_revision,omitempty"`
+}
+
+type TaskGroups struct {
+	Groups     []TaskGroup `json:"groups"`
+	Cursor     string      `json:"cursor"`
+	Revision   int64       `json:"revision"`
+	Incomplete bool        `json:"incomplete"`
+	Warning    string      `json:"warning,omitempty"`
+}
+
 type QueueListTasksArgs struct {
-	Queue       string         `json:"queue"`
-	State       string         `json:"state,omitempty"`
-	Group       string         `json:"group,omitempty"`
-	Key         string         `json:"key,omitempty"`
-	Payload     *bool          `json:"payload,omitempty"`
-	Limit       *int64         `json:"limit,omitempty"`
-	Cursor      string         `json:"cursor,omitempty"`
-	Order       string         `json:"order,omitempty"`
-	Search      string         `json:"search,omitempty"`
-	Error       string         `json:"error,omitempty"`
-	ByError     *bool          `json:"by_error,omitempty"`
-	Consistency string         `json:"consistency,omitempty"`
-	MinRevision *int64         `json:"min_revision,omitempty"`
-	Since       *int64         `json:"since,omitempty"`
-	SinceTime   time.Time      `json:"since_time,omitempty"`
-	Wait        *time.Duration `json:"wait,omitempty"`
+	Queue          string         `json:"queue"`
+	State          string         `json:"state,omitempty"`
+	Group          string         `json:"group,omitempty"`
+	Key            string         `json:"key,omitempty"`
+	Payload        *bool          `json:"payload,omitempty"`
+	Limit          *int64         `json:"limit,omitempty"`
+	Cursor         string         `json:"cursor,omitempty"`
+	Order          string         `json:"order,omitempty"`
+	Search         string         `json:"search,omitempty"`
+	Error          string         `json:"error,omitempty"`
+	ByError        *bool          `json:"by_error,omitempty"`
+	EnqueuedAfter  time.Time      `json:"enqueued_after,omitempty"`
+	EnqueuedBefore time.Time      `json:"enqueued_before,omitempty"`
+	Consistency    string         `json:"consistency,omitempty"`
+	MinRevision    *int64         `json:"min_revision,omitempty"`
+	Since          *int64         `json:"since,omitempty"`
+	SinceTime      time.Time      `json:"since_time,omitempty"`
+	Wait           *time.Duration `json:"wait,omitempty"`
 }
 
 type TaskItem struct {
@@ -2665,6 +2740,7 @@ type TaskItem struct {
 	NotBefore       string            `json:"not_before"`
 	Token           *int64            `json:"token"`
 	Headers         map[string]string `json:"headers,omitempty"`
+	Progress        json.RawMessage   `json:"progress"`
 }
 
 type TaskErrorGroup struct {
@@ -2795,6 +2871,14 @@ type QueuePatchArgs struct {
 	Paused           *bool          `json:"paused,omitempty"`
 	Draining         *bool          `json:"draining,omitempty"`
 	IfMatch          *int64         `json:"if_match,omitempty"`
+}
+
+type QueuePatchGroupArgs struct {
+	Queue       string `json:"queue"`
+	Group       string `json:"group"`
+	Paused      *bool  `json:"paused,omitempty"`
+	Concurrency *int64 `json:"concurrency,omitempty"`
+	Rate        *int64 `json:"rate,omitempty"`
 }
 
 type QueuePauseArgs struct {
@@ -4518,6 +4602,14 @@ func (QueueCancelArgs) NewResult() *TaskTold {
 	return new(TaskTold)
 }
 
+func (QueueCancelManyArgs) OperationName() string {
+	return "queue.cancel_many"
+}
+
+func (QueueCancelManyArgs) NewResult() *QueueCancelledMany {
+	return new(QueueCancelledMany)
+}
+
 func (QueueClaimArgs) OperationName() string {
 	return "queue.claim"
 }
@@ -4594,6 +4686,14 @@ func (QueueGetArgs) NewResult() *Queue {
 	return new(Queue)
 }
 
+func (QueueGetGroupArgs) OperationName() string {
+	return "queue.get_group"
+}
+
+func (QueueGetGroupArgs) NewResult() *TaskGroup {
+	return new(TaskGroup)
+}
+
 func (QueueGetTaskArgs) OperationName() string {
 	return "queue.get_task"
 }
@@ -4608,6 +4708,14 @@ func (QueueListArgs) OperationName() string {
 
 func (QueueListArgs) NewResult() *Queues {
 	return new(Queues)
+}
+
+func (QueueListGroupsArgs) OperationName() string {
+	return "queue.list_groups"
+}
+
+func (QueueListGroupsArgs) NewResult() *TaskGroups {
+	return new(TaskGroups)
 }
 
 func (QueueListTasksArgs) OperationName() string {
@@ -4640,6 +4748,14 @@ func (QueuePatchArgs) OperationName() string {
 
 func (QueuePatchArgs) NewResult() *Queue {
 	return new(Queue)
+}
+
+func (QueuePatchGroupArgs) OperationName() string {
+	return "queue.patch_group"
+}
+
+func (QueuePatchGroupArgs) NewResult() *TaskGroup {
+	return new(TaskGroup)
 }
 
 func (QueuePauseArgs) OperationName() string {

@@ -252,6 +252,8 @@ export interface PolicyPutArgsRulesItem { path: string | Uint8Array; may: Readon
 export interface PolicyPutArgs { name: string; if_match?: number | undefined; rules?: ReadonlyArray<PolicyPutArgsRulesItem> | undefined }
 export interface QueueCancelArgs { queue: string; id: string; reason?: string | undefined; grace?: Duration | undefined; token?: number | undefined; if_unclaimed?: boolean | undefined; assume_dead?: boolean | undefined }
 export interface TaskTold { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; attempts: number; failures: number; losses: number; releases: number; not_before: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; next_grant_in_ms: number | null; warning?: string }
+export interface QueueCancelManyArgs { queue: string; group: string; reason?: string | undefined; grace?: Duration | undefined; limit?: number | undefined; cursor?: string | undefined; dry_run?: boolean | undefined; assume_dead?: boolean | undefined }
+export interface QueueCancelledMany { queue: string; cancelled: number; requested: number; more: boolean; cursor: string | null; warning?: string }
 export interface QueueClaimArgs { queue: string; worker?: string | undefined; max?: number | undefined; wait?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined }
 export interface TaskInput { id: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; result: unknown; result_omitted: boolean; result_truncated: boolean; queue: string | null }
 export interface ClaimedTask { id: string; token: number; payload: unknown; attempt: number; attempts: number; failures: number; losses: number; priority: number; key: string | null; group: string | null; lease: string | null; expires_in_ms: number | null; enqueued_at: string | null; timeout_ms: number; deadline: string | null; progress: unknown; origin: string | null; inputs: Array<TaskInput>; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; headers?: { [name: string]: string }; queue: string | null; ends_in_ms: number | null }
@@ -266,7 +268,7 @@ export interface QueueWindow { enqueued: number; claimed: number; done: number; 
 export interface QueueRates { "1m": QueueWindow | null; "5m": QueueWindow | null; "15m": QueueWindow | null }
 export interface QueueConfig { lease_ms: number; max_attempts: number; max_losses: number; backoff_ms: number; backoff_max_ms: number; backoff_factor: number; backoff_jitter: number; retain_done_ms: number; retain_cancelled_ms: number; retain_dead_ms: number; retain_max: number; concurrency: number; group_concurrency: number; key_concurrency: number; rate: number; group_rate: number; key_rate: number; rate_per_ms: number; rate_burst: number; max_len: number; aging_ms: number; ttl_ms: number; timeout_ms: number; group_on_fail: "block" | "skip" | null; dedup: "live" | "waiting" | "off" | null; dead_letter: string | null; group_order: "turns" | "oldest" | null }
 export interface QueueMinute { enqueued: number; claimed: number; done: number; failed: number; lost: number; wait_ms: number; wait_max_ms: number; run_ms: number; run_max_ms: number; start: string | null }
-export interface QueueCause { code: "paused" | "concurrency" | "rate" | "group_or_key_limit" | "no_workers" | "workers_busy" | "failing" | "dependencies" | null; detail: string }
+export interface QueueCause { code: "paused" | "concurrency" | "rate" | "group_or_key_limit" | "no_workers" | "workers_busy" | "failing" | "dependencies" | "group_paused" | null; detail: string }
 export interface ConfigurationRights { identity: string | null; valid: boolean }
 export interface Queue { queue: string; scheduled: number; blocked: number; ready: number; claimed: number; done: number; dead: number; cancelled: number; expired: number; oldest_ready_ms: number; oldest_claimed_ms: number; paused: boolean; draining: boolean; waiting_claims: number; length: number; totals: QueueTotals | null; rates: QueueRates | null; config: QueueConfig | null; created: string | null; revision: number; minutes?: Array<QueueMinute>; causes?: Array<QueueCause>; overrides?: Array<string>; rights?: Array<ConfigurationRights>; warning?: string }
 export interface QueueEnqueueArgs { queue: string; payload?: unknown | undefined; priority?: number | undefined; delay?: Duration | undefined; not_before?: string | number | Date | undefined; key?: string | undefined; group?: string | undefined; after?: ReadonlyArray<string> | undefined; on_dep_fail?: "cancel" | "run" | "hold" | undefined; ttl?: Duration | undefined; timeout?: Duration | undefined; deadline?: Duration | undefined; max_attempts?: number | undefined; max_losses?: number | undefined; dedup?: "live" | "waiting" | "off" | undefined; duplicate?: "existing" | "reject" | "replace" | undefined; headers?: { [name: string]: string } | undefined }
@@ -275,14 +277,19 @@ export interface QueueExtendArgs { queue: string; id: string; token: number }
 export interface TaskExtended { id: string; lease: string | null; ttl_ms: number; expires_in_ms: number; cancel_requested: boolean; cancel_reason: string | null; timeout_left_ms: number | null; ends_in_ms: number | null; warning?: string }
 export interface QueueFailArgs { queue: string; id: string; token: number; error?: string | undefined; permanent?: boolean | undefined; retry_after?: Duration | undefined }
 export interface QueueGetArgs { queue: string; minutes?: boolean | undefined; causes?: boolean | undefined; overrides?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
+export interface QueueGetGroupArgs { queue: string; group: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
+export interface TaskGroupConfig { concurrency: number; rate: number }
+export interface TaskGroup { queue: string; group: string; scheduled: number; blocked: number; ready: number; claimed: number; done: number; dead: number; cancelled: number; expired: number; length: number; paused: boolean; config: TaskGroupConfig | null; overrides: Array<string>; incomplete: boolean; revision: number; warning?: string }
 export interface QueueGetTaskArgs { queue: string; id: string; wait?: Duration | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined }
 export interface QueueAttempt { attempt: number; worker: string; token: number; since: string | null; ended: string | null; end: "done" | "failed" | "lost" | "timeout" | "released" | "cancelled" | "deadline" | null; error: string | null }
 export interface Task { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; payload: unknown; priority: number; key: string | null; group: string | null; attempts: number; failures: number; losses: number; releases: number; worker: string | null; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; enqueued_at: string | null; since: string | null; not_before: string | null; token: number | null; lease: string | null; expires_in_ms: number | null; result: unknown; progress: unknown; max_attempts: number; max_losses: number; after: Array<string>; needs: number; on_dep_fail: "cancel" | "run" | "hold" | null; dependants: number; origin: string | null; expires: string | null; deadline: string | null; timeout_ms: number; history: Array<QueueAttempt>; revision: number; by: string | null; headers?: { [name: string]: string }; next_grant_in_ms: number | null; result_truncated: boolean; warning?: string }
 export interface QueueListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
 export interface QueueItem { queue: string; scheduled: number; blocked: number; ready: number; claimed: number; done: number; dead: number; cancelled: number; expired: number; oldest_ready_ms: number; oldest_claimed_ms: number; paused: boolean; draining: boolean; waiting_claims: number; length: number; created: string | null; revision: number }
 export interface Queues { queues: Array<QueueItem>; cursor: string | null; revision: number; warning?: string }
-export interface QueueListTasksArgs { queue: string; state?: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | undefined; group?: string | undefined; key?: string | undefined; payload?: boolean | undefined; limit?: number | undefined; cursor?: string | undefined; order?: "oldest" | "newest" | undefined; search?: string | undefined; error?: string | undefined; by_error?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
-export interface TaskItem { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; payload: unknown; priority: number; key: string | null; group: string | null; attempts: number; failures: number; losses: number; releases: number; worker: string | null; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; enqueued_at: string | null; since: string | null; not_before: string | null; token: number | null; headers?: { [name: string]: string } }
+export interface QueueListGroupsArgs { queue: string; prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; only_paused?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
+export interface TaskGroups { groups: Array<TaskGroup>; cursor: string | null; revision: number; incomplete: boolean; warning?: string }
+export interface QueueListTasksArgs { queue: string; state?: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | undefined; group?: string | undefined; key?: string | undefined; payload?: boolean | undefined; limit?: number | undefined; cursor?: string | undefined; order?: "oldest" | "newest" | undefined; search?: string | undefined; error?: string | undefined; by_error?: boolean | undefined; enqueued_after?: string | number | Date | undefined; enqueued_before?: string | number | Date | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
+export interface TaskItem { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; payload: unknown; priority: number; key: string | null; group: string | null; attempts: number; failures: number; losses: number; releases: number; worker: string | null; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; enqueued_at: string | null; since: string | null; not_before: string | null; token: number | null; headers?: { [name: string]: string }; progress: unknown }
 export interface TaskErrorGroup { error: string; count: number; id: string }
 export interface Tasks { tasks: Array<TaskItem>; cursor: string | null; revision: number; errors?: Array<TaskErrorGroup>; warning?: string }
 export interface QueueListWorkersArgs { queue: string; prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; state?: "waiting" | "working" | "gone" | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; since_time?: string | number | Date | undefined; wait?: Duration | undefined }
@@ -295,6 +302,7 @@ export interface QueueNextArgs { queue: string; done?: ReadonlyArray<QueueNextAr
 export interface TaskFinished { id: string; code: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null }
 export interface QueueNextResult { finished: Array<TaskFinished>; queue: string; token: number | null; lease: string | null; expires_in_ms: number | null; tasks: Array<ClaimedTask>; warning?: string }
 export interface QueuePatchArgs { queue: string; lease?: Duration | null | undefined; max_attempts?: number | null | undefined; max_losses?: number | null | undefined; backoff?: Duration | null | undefined; backoff_max?: Duration | null | undefined; backoff_factor?: number | null | undefined; backoff_jitter?: number | null | undefined; retain_done?: Duration | null | undefined; retain_cancelled?: Duration | null | undefined; retain_dead?: Duration | null | undefined; retain_max?: number | null | undefined; concurrency?: number | null | undefined; group_concurrency?: number | null | undefined; key_concurrency?: number | null | undefined; rate?: number | null | undefined; group_rate?: number | null | undefined; key_rate?: number | null | undefined; rate_per?: Duration | null | undefined; rate_burst?: number | null | undefined; max_len?: number | null | undefined; aging?: Duration | null | undefined; ttl?: Duration | null | undefined; timeout?: Duration | null | undefined; group_on_fail?: "block" | "skip" | null | undefined; dedup?: "live" | "waiting" | "off" | null | undefined; dead_letter?: string | null | undefined; group_order?: "turns" | "oldest" | null | undefined; paused?: boolean | null | undefined; draining?: boolean | null | undefined; if_match?: number | null | undefined }
+export interface QueuePatchGroupArgs { queue: string; group: string; paused?: boolean | null | undefined; concurrency?: number | null | undefined; rate?: number | null | undefined }
 export interface QueuePauseArgs { queue: string }
 export interface QueueProgressArgs { queue: string; id: string; token: number; progress: unknown }
 export interface QueuePurgeArgs { queue: string; state?: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | undefined; group?: string | undefined; limit?: number | undefined; cursor?: string | undefined; dry_run?: boolean | undefined; assume_dead?: boolean | undefined }
@@ -505,6 +513,7 @@ export interface Arguments {
   "policy.list": PolicyListArgs;
   "policy.put": PolicyPutArgs;
   "queue.cancel": QueueCancelArgs;
+  "queue.cancel_many": QueueCancelManyArgs;
   "queue.claim": QueueClaimArgs;
   "queue.claim_any": QueueClaimAnyArgs;
   "queue.complete": QueueCompleteArgs;
@@ -515,12 +524,15 @@ export interface Arguments {
   "queue.extend": QueueExtendArgs;
   "queue.fail": QueueFailArgs;
   "queue.get": QueueGetArgs;
+  "queue.get_group": QueueGetGroupArgs;
   "queue.get_task": QueueGetTaskArgs;
   "queue.list": QueueListArgs;
+  "queue.list_groups": QueueListGroupsArgs;
   "queue.list_tasks": QueueListTasksArgs;
   "queue.list_workers": QueueListWorkersArgs;
   "queue.next": QueueNextArgs;
   "queue.patch": QueuePatchArgs;
+  "queue.patch_group": QueuePatchGroupArgs;
   "queue.pause": QueuePauseArgs;
   "queue.progress": QueueProgressArgs;
   "queue.purge": QueuePurgeArgs;
@@ -686,6 +698,7 @@ export interface Results {
   "policy.list": Policies;
   "policy.put": Policy;
   "queue.cancel": TaskTold;
+  "queue.cancel_many": QueueCancelledMany;
   "queue.claim": QueueClaimed;
   "queue.claim_any": QueueClaimed;
   "queue.complete": TaskTold;
@@ -695,12 +708,15 @@ export interface Results {
   "queue.extend": TaskExtended;
   "queue.fail": TaskTold;
   "queue.get": Queue | null;
+  "queue.get_group": TaskGroup | null;
   "queue.get_task": Task | null;
   "queue.list": Queues | null;
+  "queue.list_groups": TaskGroups;
   "queue.list_tasks": Tasks | null;
   "queue.list_workers": QueueWorkers | null;
   "queue.next": QueueNextResult;
   "queue.patch": Queue;
+  "queue.patch_group": TaskGroup;
   "queue.pause": Queue;
   "queue.progress": TaskTold;
   "queue.purge": QueuePurged;

@@ -225,6 +225,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
      * workers. */
     [FINDING_QUEUE_BEHIND] = {"queue_behind", "info",
                               "If the wait is too long, add workers, raise the queue's limits or resume it."},
+    /* A paused task group has ready tasks, and the queue's oldest ready task has waited at least 30 s. */
+    [FINDING_GROUP_PAUSED] =
+        {"group_paused", "info",
+         "Find the groups with `coordd queue list_groups QUEUE only_paused=true`, and resume each with "
+         "`coordd queue patch_group QUEUE GROUP paused=false`."},
     /* A queue has dead tasks, which coordd no longer retries. */
     [FINDING_DEAD_TASKS] = {"dead_tasks", "info",
                             "Read the errors of the tasks, and then redrive or purge them."},

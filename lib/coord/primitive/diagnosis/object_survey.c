@@ -97,6 +97,17 @@ static void inspect_task_room(struct survey_pass *pass, struct apply *apply, uin
                       (unsigned long long)pass->largest_queue.dead, SLICE_ARGS(room)));
 }
 
+/* The name of a group can be that of a customer, which must not get into a bug report. */
+static void inspect_paused_groups(struct survey_pass *pass, struct queue *queue)
+{
+    unsigned long long groups = queue->row.paused_groups;
+    if (!queue_has_paused_tasks(queue) || queue_oldest_ms(queue, TASK_READY) < LONG_WAIT_MS) return;
+    keep(pass, (struct finding){.code = FINDING_GROUP_PAUSED, .score = queue->row.paused_ready}, "queue",
+         queue->name,
+         arena_printf(queue->apply->arena, "has ready tasks that wait because %llu task %s paused", groups,
+                      groups == 1 ? "group is" : "groups are"));
+}
+
 static void inspect_queue(struct survey_pass *pass, struct apply *apply, struct slice name)
 {
     struct queue queue;
@@ -116,8 +127,10 @@ static void inspect_queue(struct survey_pass *pass, struct apply *apply, struct 
              arena_printf(apply->arena,
                           "has had %llu expired claims and %llu completed tasks in the last 2 minutes",
                           (unsigned long long)recent.lost, (unsigned long long)recent.done));
+    inspect_paused_groups(pass, &queue);
     if (queue_backlog_is_dead_letters(&queue)) return;
-    uint64_t waited_ms = queue_oldest_ms(&queue, TASK_READY);
+    uint64_t waited_ms = queue_unpaused_wait_ms(&queue);
+    ready -= queue.row.paused_ready;
     if (!queue.row.paused && waited_ms > pass->oldest_ready_ms) pass->oldest_ready_ms = waited_ms;
     if (waited_ms < LONG_WAIT_MS) return;
     bool stalled = object_survey_is_stalled(&queue, waited_ms);

@@ -50,6 +50,17 @@ static const struct field set_fields[] = {
 };
 static const struct record set_record = RECORD("queue_event", queue_set_event, set_fields);
 
+static const struct field group_fields[] = {
+    FIELD(1, TEXT, task_group_event, queue, "queue", .about = "Name of the queue."),
+    FIELD(2, TEXT, task_group_event, group, "group", .about = "Name of the task group."),
+    FIELD(3, BOOL, task_group_event, paused, "paused", .about = "Whether the task group is paused."),
+    FIELD(4, UINT, task_group_event, concurrency, "concurrency",
+          .about = "Concurrency that applies to the task group, or 0 for no limit."),
+    FIELD(5, UINT, task_group_event, rate, "rate",
+          .about = "Rate that applies to the task group, or 0 for no limit."),
+};
+static const struct record group_record = RECORD("task_group_event", task_group_event, group_fields);
+
 #define OF_TASK(kind, name)                                                                                  \
     {                                                                                                        \
         kind, name, &task_kept_record, &task_record                                                          \
@@ -69,4 +80,5 @@ const struct event_kind queue_events[QUEUE_EVENTS] = {
     {QUEUE_SET, "set", &set_record, NULL},
     {QUEUE_REMOVED, "removed", &set_record, NULL},
     OF_TASK(QUEUE_TASK_REPLACED, "replaced"),
+    {QUEUE_GROUP_CHANGED, "group_changed", &group_record, NULL},
 };

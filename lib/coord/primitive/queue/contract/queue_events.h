@@ -20,7 +20,8 @@ enum queue_event {
     QUEUE_SET,
     QUEUE_REMOVED,       /* QUEUE_SET and QUEUE_REMOVED concern the queue itself. */
     QUEUE_TASK_REPLACED, /* A task was replaced without changing state (from level 4). */
-    QUEUE_EVENTS = QUEUE_TASK_REPLACED
+    QUEUE_GROUP_CHANGED, /* A task group has new settings, or has lost a task to another group. */
+    QUEUE_EVENTS = QUEUE_GROUP_CHANGED
 };
 
 struct task_event {
@@ -31,6 +32,12 @@ struct task_event {
 
 struct queue_set_event {
     bool paused, draining;
+};
+
+struct task_group_event {
+    struct slice queue, group;
+    uint64_t concurrency, rate;
+    bool paused;
 };
 
 extern const struct event_kind queue_events[QUEUE_EVENTS];

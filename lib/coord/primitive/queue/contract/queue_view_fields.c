@@ -4,9 +4,9 @@
 #include "coord/object/page.h"
 #include "coord/primitive/queue/contract/queue_settings.h"
 
-static const char *const code_choices[] = {"paused",     "concurrency",  "rate",    "group_or_key_limit",
-                                           "no_workers", "workers_busy", "failing", "dependencies",
-                                           NULL};
+static const char *const code_choices[] = {
+    "paused",       "concurrency", "rate",         "group_or_key_limit", "no_workers",
+    "workers_busy", "failing",     "dependencies", "group_paused",       NULL};
 static const struct field cause_fields[] = {
     FIELD(1, CHOICE, queue_cause, code, "code", .choices = code_choices, .about = "Kind of the cause."),
     FIELD(2, TEXT, queue_cause, detail, "detail", .about = "Explanation of the cause for a person."),

@@ -17,7 +17,8 @@ enum queue_cause_code {
     CAUSE_NO_WORKERS,
     CAUSE_WORKERS_BUSY,
     CAUSE_FAILING,
-    CAUSE_DEPENDENCIES
+    CAUSE_DEPENDENCIES,
+    CAUSE_GROUP_PAUSED
 };
 
 struct queue_cause {

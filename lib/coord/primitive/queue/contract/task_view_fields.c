@@ -145,6 +145,12 @@ static const struct field list_args_fields[] = {
     FIELD(11, BOOL, task_list_args, by_error, "by_error", .level = 6,
           .about = "Count the selected tasks by error in `errors`, and list only one example of each error "
                    "in `tasks`."),
+    FIELD(12, TIME, task_list_args, enqueued_after_ms, "enqueued_after", .flags = FIELD_WALL_TIME,
+          .level = QUEUE_GROUPS_LEVEL,
+          .about = "List only the tasks whose `enqueued_at` is this time or later."),
+    FIELD(13, TIME, task_list_args, enqueued_before_ms, "enqueued_before", .flags = FIELD_WALL_TIME, .min = 1,
+          .level = QUEUE_GROUPS_LEVEL,
+          .about = "List only the tasks whose `enqueued_at` is before this time."),
 };
 const struct record task_list_args_record = RECORD("task_list_args", task_list_args, list_args_fields);
 
@@ -152,6 +158,8 @@ static const struct field item_fields[] = {
     ITEM_FIELDS,
     FIELD(21, JSON, task_view, content.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the task, if it has any and `payload` was requested."),
+    FIELD(30, JSON, task_view, task.progress, "progress", .level = QUEUE_GROUPS_LEVEL,
+          .about = "Progress that a worker reported most recently."),
     TASK_CONTENT_FIELDS(task_view, content) /* 50 to 59 */
 };
 static const struct record item_record = RECORD("task_item", task_view, item_fields);

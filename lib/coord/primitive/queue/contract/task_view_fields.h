@@ -32,6 +32,7 @@ struct task_list_args {
     struct page_args page;
     struct slice queue, group, key, search, error;
     uint64_t state, order;
+    uint64_t enqueued_after_ms, enqueued_before_ms; /* Wall-clock times, or 0. */
     bool payload, by_error;
 };
 

@@ -4,12 +4,14 @@
 #include "coord/primitive/queue/rows/queue_index.h"
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_group.h"
+#include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/rows/task_scan.h"
 #include "coord/primitive/queue/transitions/queue_rate.h"
 
 #include <inttypes.h>
 
-enum { CAUSES_MAX = 3, MINUTE_MS = 60000, RECENT_MINUTES = 5, ACTIVE_MS = 10000, FAILING_ONE_IN = 4 };
+enum { CAUSES_MAX = 4, MINUTE_MS = 60000, RECENT_MINUTES = 5, ACTIVE_MS = 10000, FAILING_ONE_IN = 4 };
 
 #define CAUSE(queue, code, ...)                                                                              \
     ((struct queue_cause){(code), arena_printf((queue)->apply->arena, __VA_ARGS__)})
@@ -36,16 +38,22 @@ static struct slice oldest_claim(struct queue *queue)
                         task.id, SLICE_ARGS(worker), age_ms / 1000);
 }
 
-static bool can_dispatch_any(struct queue *queue)
+/* Returns the ID of the first task that no lane holds back, or 0. */
+static uint64_t next_to_dispatch(struct queue *queue)
 {
     struct key from = key_named(KEY_READY, queue->name);
     uint64_t id;
-    return queue_next_id(queue->apply, &from, from.size, &id);
+    return queue_next_id(queue->apply, &from, from.size, &id) ? id : 0;
 }
 
 static struct queue_cause lane_cause(struct queue *queue, struct slice claim)
 {
     struct task task = oldest_task(queue, TASK_READY);
+    if (queue->row.paused_ready || task_group_is_paused(queue, task.group))
+        return CAUSE(
+            queue, CAUSE_GROUP_OR_KEY_LIMIT,
+            "Every ready task outside the paused groups is waiting for the limit of its group or key.%.*s",
+            SLICE_ARGS(claim));
     if (task.stage == STAGE_FORMER)
         return CAUSE(queue, CAUSE_GROUP_OR_KEY_LIMIT,
                      "The oldest ready task is waiting until its former worker has stopped.%.*s",
@@ -75,7 +83,7 @@ static struct queue_cause ready_cause(struct queue *queue)
     if (config->concurrency && queue_working(&queue->row) >= config->concurrency)
         return CAUSE(queue, CAUSE_CONCURRENCY, "The queue's concurrency of %" PRIu64 " is used up.%.*s",
                      config->concurrency, SLICE_ARGS(claim));
-    if (!can_dispatch_any(queue)) return lane_cause(queue, claim);
+    if (!next_to_dispatch(queue)) return lane_cause(queue, claim);
     if (!rate_allows(config->rate, config, queue->row.rate_us, queue->apply->time_ms, &at_ms) ||
         (queue->row.rate_timer_ms && queue_waiting(queue)))
         return CAUSE(queue, CAUSE_RATE, "The queue's rate of %" PRIu64 " per %" PRIu64 "ms is used up.",
@@ -109,12 +117,51 @@ static struct queue_cause blocked_cause(struct queue *queue)
                  task.needs ? "their dependencies" : "another run of their schedule", task.id);
 }
 
+/* The count omits the tasks that are not indexed yet. */
+bool queue_has_paused_tasks(struct queue *queue)
+{
+    if (!queue->row.paused_groups || !queue->row.counts[TASK_READY]) return false;
+    return queue->row.paused_ready || task_group_is_paused(queue, oldest_task(queue, TASK_READY).group);
+}
+
+/* Names the group of the oldest ready task if that is paused, and otherwise the first paused group. */
+static struct queue_cause paused_cause(struct queue *queue)
+{
+    struct slice name = oldest_task(queue, TASK_READY).group, value;
+    struct key from = task_groups_key(queue->name, true);
+    const size_t head = from.size;
+    if (!task_group_is_paused(queue, name)) {
+        CHECK(rows_next(queue->apply->rows, &from, head, &name, &value));
+        name = slice_skip(name, head);
+    }
+    if (queue->row.paused_groups == 1)
+        return CAUSE(queue, CAUSE_GROUP_PAUSED,
+                     "Ready tasks are waiting in a paused task group. Its name is \"%.*s\".",
+                     SLICE_ARGS(name));
+    return CAUSE(queue, CAUSE_GROUP_PAUSED,
+                 "Ready tasks are waiting in paused task groups. %" PRIu64
+                 " groups are paused, including \"%.*s\".",
+                 queue->row.paused_groups, SLICE_ARGS(name));
+}
+
+uint64_t queue_unpaused_wait_ms(struct queue *queue)
+{
+    if (!queue->row.counts[TASK_READY]) return 0;
+    struct task task = oldest_task(queue, TASK_READY);
+    if (task_group_is_paused(queue, task.group) &&
+        (!task_get(queue->apply, next_to_dispatch(queue), &task) || task_group_is_paused(queue, task.group)))
+        return 0;
+    return queue->apply->time_ms > task.since_ms ? queue->apply->time_ms - task.since_ms : 0;
+}
+
 struct list queue_causes(struct queue *queue)
 {
     const uint64_t *counts = queue->row.counts;
     struct queue_cause *causes = arena_alloc(queue->apply->arena, CAUSES_MAX * sizeof *causes);
     size_t count = 0;
-    if (counts[TASK_READY]) causes[count++] = ready_cause(queue);
+    bool are_all_paused = counts[TASK_READY] == queue->row.paused_ready;
+    if (counts[TASK_READY] && (queue->row.paused || !are_all_paused)) causes[count++] = ready_cause(queue);
+    if (queue_has_paused_tasks(queue)) causes[count++] = paused_cause(queue);
     if ((counts[TASK_READY] || counts[TASK_SCHEDULED]) && find_failures(queue, &causes[count])) count++;
     if (counts[TASK_BLOCKED]) causes[count++] = blocked_cause(queue);
     return (struct list){causes, count};

@@ -6,6 +6,7 @@
 #include "coord/background/due.h"
 #include "coord/background/timer_line.h"
 #include "coord/level.h"
+#include "coord/primitive/queue/operations/task_indexing.h"
 #include "coord/primitive/queue/rows/key_history.h"
 #include "coord/primitive/queue/rows/schedule_slot.h"
 #include "coord/primitive/queue/rows/queue_claim_any_row.h"
@@ -17,6 +18,7 @@
 #include "coord/primitive/queue/rows/queue_turns.h"
 #include "coord/primitive/queue/rows/queue_worker.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_group.h"
 #include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/task_former.h"
@@ -375,15 +377,15 @@ static void check_queues(struct checking *checking)
 /* --- lanes, workers --- */
 
 /* Those whose turn to be looked at under new settings is still to come may have room. */
-static void check_room(struct checking *checking, const struct queue *queue, struct slice kind,
+static void check_room(struct checking *checking, struct queue *queue, struct slice kind,
                        const struct lane *lane)
 {
     const struct queue_config *config = &queue->config;
-    bool group = kind.data[0] == LANE_GROUP;
-    uint64_t most = group ? config->group_concurrency : config->key_concurrency;
-    uint64_t rate = group ? config->group_rate : config->key_rate;
-    bool full =
-        lane->blockers || (most && lane->held >= most) || (rate && lane->unclaimed >= config->rate_burst);
+    struct group_limits limits = {config->key_concurrency, config->key_rate, false};
+    if (kind.data[0] == LANE_GROUP) limits = task_group_limits(queue, slice_skip(kind, 1));
+    uint64_t most = limits.concurrency, rate = limits.rate;
+    bool full = limits.is_closed || lane->blockers || (most && lane->held >= most) ||
+                (rate && lane->unclaimed >= config->rate_burst);
     if (lane->waiting && !full && !queue_of(checking, queue->name)->looks)
         CHECK(lane->deferred || lane->timer_ms);
 }
@@ -481,6 +483,7 @@ void queue_check(struct rows *rows, struct arena *arena)
     slot_check(rows, checking.runs);
     turns_check(&checking.apply);
     claim_any_check(&checking.apply);
+    task_indexing_check(&checking.apply);
     arena_free(&scratch);
     map_free(&checking.edges);
     map_free(&checking.lanes);

@@ -37,6 +37,13 @@ static void rank_all_again(struct queue *queue)
     while (task_scan_next(&scan, &task)) task_rank_again(queue, &task);
 }
 
+static bool lanes_differ(const struct queue_config *a, const struct queue_config *b)
+{
+    return a->group_concurrency != b->group_concurrency || a->key_concurrency != b->key_concurrency ||
+           a->group_rate != b->group_rate || a->key_rate != b->key_rate || a->rate_per_ms != b->rate_per_ms ||
+           a->rate_burst != b->rate_burst;
+}
+
 static void set(struct queue *queue, const struct queue_put_args *args)
 {
     const struct queue_config *wanted = &args->config;
@@ -62,7 +69,8 @@ static void set(struct queue *queue, const struct queue_put_args *args)
     queue_want_sweep(queue);              /* what is kept may be kept for less */
     if (ages) rank_all_again(queue);
     queue_apply_limits(queue, &before);
-    queue_look_at_lanes(queue, (struct slice){0});
+    if (lanes_differ(&before, wanted) || !rule_holds(queue->apply, RULE_TASK_GROUPS))
+        queue_look_at_lanes(queue, (struct slice){0});
     queue_hand_out(queue);
     queue_save(queue);
 }

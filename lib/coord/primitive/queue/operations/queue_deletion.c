@@ -6,6 +6,7 @@
 #include "coord/primitive/queue/rows/queue_index.h"
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/rows/task_group.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/rows/task_scan.h"
 #include "coord/primitive/queue/transitions/queue_bulk.h"
@@ -76,6 +77,7 @@ static void remove_queue(struct queue *queue, uint64_t request, uint64_t tasks)
     struct queue_deleted *result = arena_alloc(queue->apply->arena, sizeof *result);
     queue_waiters_end(queue, OUTCOME_QUEUE_NOT_FOUND);
     forget_all(queue);
+    task_groups_forget(queue, UINT64_MAX);
     if (former_is_declared_dead(queue->apply, queue->assume_dead))
         queue_formers_remove(queue, slice_of(NULL, 0));
     *result = (struct queue_deleted){queue->name, tasks, queue_former_wait(queue)};
@@ -191,9 +193,10 @@ static void take_step(struct queue *queue, struct queue_deletion *deletion)
 {
     uint64_t needed = deletion->last_id ? check_dependents(queue, deletion) : 0;
     if (!deletion->last_id) needed = delete_tasks(queue);
+    if (!needed && !queue_count(&queue->row)) task_groups_forget(queue, thresholds.deleted_tasks);
     if (needed)
         give_up(queue, deletion, needed);
-    else if (queue_count(&queue->row))
+    else if (queue_count(&queue->row) || queue->row.set_groups)
         continue_later(queue, deletion);
     else
         remove_queue(queue, deletion->request, deletion->tasks);
@@ -252,6 +255,8 @@ void queue_delete(struct apply *apply, const void *arguments)
                          "the queue has %llu tasks, but at most %d can be deleted with it; purge it first"),
                   (unsigned long long)count, QUEUE_MANY_MAX)
             : tied(&queue);
+    if (!why.size && queue.row.set_groups > QUEUE_MANY_MAX)
+        why = SLICE("too many task groups of the queue have settings; delete it outside a transaction");
     bool may_continue = !apply->in_txn && rule_holds(apply, RULE_QUEUE_DELETES_CONTINUE);
     if (may_continue && (why.size || count > thresholds.deleted_tasks))
         take_step(&queue, &(struct queue_deletion){.request = apply->index,

@@ -2,10 +2,34 @@
 
 #include "coord/budget.h"
 #include "coord/primitive/queue/contract/task_view_fields.h"
+#include "coord/primitive/queue/rows/queue_index.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_row.h"
 
 #include <stdlib.h>
+
+/* Returns an ID that separates the tasks that were enqueued before the time from the others, which begin with it. */
+static uint64_t first_enqueued_from(struct apply *apply, uint64_t time_ms)
+{
+    uint64_t ahead_ms = wall_time_ahead_ms(apply->rows), low = 1, high = task_last_id(apply) + 1, id;
+    for (uint64_t middle = low; low < high; middle = low + (high - low) / 2) {
+        struct key from = key_numbered(KEY_TASK, middle);
+        struct task task;
+        if (queue_next_id(apply, &from, 1, &id) && task_get(apply, id, &task) &&
+            task.enqueued_ms + ahead_ms < time_ms)
+            low = id + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+struct id_range task_ids_enqueued(struct apply *apply, uint64_t after_ms, uint64_t before_ms)
+{
+    return (struct id_range){after_ms ? first_enqueued_from(apply, after_ms) : 1,
+                             before_ms ? first_enqueued_from(apply, before_ms) - 1 : UINT64_MAX};
+}
 
 /* A zero byte ends each part, so that no match spans two of them. */
 static void add_lowercase(struct buffer *out, struct slice text)

@@ -8,6 +8,7 @@
 #include "coord/primitive/queue/contract/queue_settings.h"
 #include "coord/primitive/queue/contract/task_view_fields.h"
 #include "coord/primitive/queue/contract/worker_view_fields.h"
+#include "coord/primitive/queue/operations/queue_cancel_many.h"
 #include "coord/primitive/queue/operations/queue_check.h"
 #include "coord/primitive/queue/operations/queue_claim.h"
 #include "coord/primitive/queue/operations/queue_config.h"
@@ -15,12 +16,14 @@
 #include "coord/primitive/queue/operations/queue_enqueue.h"
 #include "coord/primitive/queue/operations/queue_finish.h"
 #include "coord/primitive/queue/operations/queue_footprint.h"
+#include "coord/primitive/queue/operations/queue_group.h"
 #include "coord/primitive/queue/operations/queue_hooks.h"
 #include "coord/primitive/queue/operations/queue_operator.h"
 #include "coord/primitive/queue/operations/queue_view.h"
 #include "coord/primitive/queue/operations/queue_view_task.h"
 #include "coord/primitive/queue/operations/queue_view_worker.h"
 #include "coord/primitive/queue/operations/queue_work.h"
+#include "coord/primitive/queue/operations/task_indexing.h"
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_turns.h"
 #include "coord/primitive/queue/rows/queue_waiter_row.h"
@@ -101,6 +104,12 @@ static const struct tool get_task_tool = {
 static const struct tool get_tool = {
     .arguments = "queue",
     .description = "Shows how many tasks of a queue are ready, claimed, done and dead.",
+};
+
+static const struct tool get_group_tool = {
+    .arguments = "queue group",
+    .description = "Shows how many tasks of one task group are ready, claimed, done and dead, and whether "
+                   "the group is paused.",
 };
 
 /* Claims must work when there is no more room: what is worked off is what makes room. */
@@ -427,7 +436,7 @@ static const struct operation operations[] = {
      .apply = queue_list_tasks,
      .object = "/queues/{queue}/tasks/*",
      .plain = "tasks: id state",
-     .about = "Lists the tasks of a queue, optionally by state, task group or key.",
+     .about = "Lists the tasks of a queue, optionally by state, task group, key or time.",
      .description = "A page can have fewer tasks than `limit`. The list is complete when `cursor` is null.",
      .outcomes = "ok queue_not_found senseless"},
     {.code = 157,
@@ -530,6 +539,79 @@ static const struct operation operations[] = {
                     "true, repeat the request with the returned `cursor`. Tasks that die after the first "
                     "request are not redriven.",
      .outcomes = "ok queue_not_found task_not_found task_over senseless"},
+    {.code = 164,
+     .name = "queue.get_group",
+     .tool = &get_group_tool,
+     .may = MAY_READ,
+     .on = "/queues/{queue}",
+     .method = "GET",
+     .path = "/v1/queues/{queue}/groups/{group}",
+     .kind = OPERATION_QUERY,
+     .level = QUEUE_GROUPS_LEVEL,
+     .args = &task_group_get_record,
+     .result = &task_group_view_record,
+     .apply = queue_get_group,
+     .object = "/queues/{queue}/groups/{group}",
+     .settled = queue_group_has_finished,
+     .plain = "scheduled blocked ready claimed done dead",
+     .about = "Returns the task counts and settings of a task group.",
+     .description = "With `wait` and without `since`, the response is delayed until the group has no "
+                    "scheduled, blocked, "
+                    "ready or claimed task. All counts of an unknown group are 0.",
+     .outcomes = "ok queue_not_found"},
+    {.code = 165,
+     .name = "queue.list_groups",
+     .may = MAY_READ,
+     .on = "/queues/{queue}",
+     .method = "GET",
+     .path = "/v1/queues/{queue}/groups",
+     .kind = OPERATION_QUERY,
+     .level = QUEUE_GROUPS_LEVEL,
+     .page = "groups",
+     .args = &task_group_list_args_record,
+     .result = &task_group_list_record,
+     .apply = queue_list_groups,
+     .about = "Lists the task groups of a queue that have tasks or settings.",
+     .outcomes = "ok queue_not_found"},
+    {.code = 166,
+     .name = "queue.patch_group",
+     .may = MAY_MANAGE,
+     .on = "/queues/{queue}",
+     .method = "PATCH",
+     .path = "/v1/queues/{queue}/groups/{group}",
+     .kind = OPERATION_COMMAND,
+     .flags = OPERATION_GROWS,
+     .level = QUEUE_GROUPS_LEVEL,
+     .effect = EFFECT_NEUTRAL,
+     .args = &task_group_patch_record,
+     .result = &task_group_view_record,
+     .apply = queue_patch_group,
+     .about = "Pauses or resumes a task group, or changes its concurrency or rate.",
+     .description =
+         "Settings that the request omits keep their values. They also apply to later tasks, and stay until "
+         "they are reset or the queue is deleted. A paused group still accepts tasks, and workers can finish "
+         "the tasks that they hold.",
+     .outcomes = "ok queue_not_found queue_not_empty storage_quota"},
+    {.code = 167,
+     .name = "queue.cancel_many",
+     .may = MAY_USE,
+     .on = "/queues/{queue}",
+     .method = "POST",
+     .path = "/v1/queues/{queue}/cancel",
+     .kind = OPERATION_COMMAND,
+     .level = QUEUE_GROUPS_LEVEL,
+     .effect = EFFECT_NEUTRAL,
+     .page = "cancelled requested",
+     .args = &queue_cancel_many_record,
+     .result = &queue_cancelled_many_record,
+     .apply = queue_cancel_many,
+     .touches = queue_touches_tasks,
+     .about = "Cancels the unfinished tasks of a task group.",
+     .description =
+         "Each task is cancelled as by `queue.cancel`, the newest first. While `more` is true, repeat the "
+         "request with the returned `cursor`. Tasks that are enqueued after the first request are not "
+         "cancelled.",
+     .outcomes = "ok queue_not_found senseless"},
     {.code = 169,
      .name = "queue.patch",
      .may = MAY_MANAGE,
@@ -573,6 +655,12 @@ static bool is_wait(struct slice tag)
     return queue_waiter_parse_tag(tag, &name, &arrived);
 }
 
+static void level_raised(struct apply *apply, uint64_t old_level)
+{
+    turns_level_raised(apply, old_level);
+    task_indexing_begin(apply, old_level);
+}
+
 const struct primitive queue_primitive = {
     .name = "queue",
     .code = QUEUE_CODE,
@@ -591,7 +679,7 @@ const struct primitive queue_primitive = {
     .events = queue_events,
     .event_count = QUEUE_EVENTS,
     .event_read = queue_event_read,
-    .level_raised = turns_level_raised,
+    .level_raised = level_raised,
     .new_cluster = task_skip_ids,
     .deferred = queue_deferred,
     .timer = queue_timer,

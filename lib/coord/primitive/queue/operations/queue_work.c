@@ -1,6 +1,7 @@
 #include "coord/primitive/queue/operations/queue_work.h"
 
 #include "coord/primitive/queue/operations/queue_deletion.h"
+#include "coord/primitive/queue/operations/task_indexing.h"
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_timers.h"
 #include "coord/primitive/queue/rows/task_body.h"
@@ -126,6 +127,12 @@ void queue_deferred(struct apply *apply, struct slice tag)
         return;
     case WORK_RENEW:
         queue_apply_limits_deferred(apply, rest);
+        return;
+    case WORK_GROUP:
+        task_group_apply_limits_deferred(apply, rest);
+        return;
+    case WORK_INDEX:
+        task_indexing_continue(apply);
         return;
     case WORK_DELETE:
         queue_deletion_deferred(apply, rest);

@@ -7,6 +7,7 @@
 #include "coord/primitive/queue/rows/queue_timers.h"
 #include "coord/primitive/queue/rows/queue_turns.h"
 #include "coord/primitive/queue/rows/queue_worker.h"
+#include "coord/primitive/queue/rows/task_group.h"
 #include "coord/primitive/queue/rows/task_usage.h"
 
 enum { MINUTES_KEPT = 16, MINUTE_MS = 60000 };
@@ -67,6 +68,10 @@ static const struct field queue_fields[] = {
     FIELD(83, UINT, queue_row, results.id, "results_id", .level = QUEUE_RESULTS_LEVEL),
     FIELD(84, UINT, queue_row, results.count, "results_count", .level = QUEUE_RESULTS_LEVEL),
     FIELD(90, UINT, queue_row, formers, "formers", .level = FORMER_LEVEL),
+    FIELD(110, UINT, queue_row, set_groups, "set_groups", .level = QUEUE_GROUPS_LEVEL),
+    FIELD(111, UINT, queue_row, paused_groups, "paused_groups", .level = QUEUE_GROUPS_LEVEL),
+    FIELD(112, UINT, queue_row, paused_ready, "paused_ready", .level = QUEUE_GROUPS_LEVEL),
+    FIELD(113, UINT, queue_row, group_deleted, "group_deleted", .level = QUEUE_GROUPS_LEVEL),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);
 
@@ -108,7 +113,8 @@ static bool idle(const struct queue *queue)
 {
     const struct queue_row *row = &queue->row;
     return !row->config && !row->paused && !row->draining && !row->deferred && !row->sweep_timer_ms &&
-           !row->rate_timer_ms && !row->formers && !queue_count(row) && !queue_waiting(queue);
+           !row->rate_timer_ms && !row->formers && !row->set_groups && !queue_count(row) &&
+           !queue_waiting(queue);
 }
 
 static bool is_idle(struct apply *apply, struct slice name)
@@ -136,6 +142,7 @@ void queue_save(struct queue *queue)
 {
     struct apply *apply = queue->apply;
     queue_worker_flush(queue);
+    task_group_flush(queue);
     if (!queue->changed) return;
     struct key key = key_with(KEY_QUEUE, queue->name), minute = key_named(KEY_QUEUE_MINUTE, queue->name);
     if (!queue->exists) {
@@ -162,7 +169,7 @@ void queue_save(struct queue *queue)
 void queue_remove(struct queue *queue)
 {
     struct key key = key_with(KEY_QUEUE, queue->name);
-    CHECK(queue->exists && !queue_live(&queue->row) && !queue->row.waiters);
+    CHECK(queue->exists && !queue_live(&queue->row) && !queue->row.waiters && !queue->row.set_groups);
     queue_set_timer(queue, WORK_SWEEP, 0);
     queue_set_timer(queue, WORK_RATE, 0);
     queue->row = (struct queue_row){.formers = queue->row.formers, .had_claim_any = queue_waiting(queue) > 0};

@@ -46,6 +46,12 @@ uint64_t task_id_of(struct slice text)
     return text.size ? 0 : id;
 }
 
+int task_ids_compare(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
+    return (a > b) - (a < b);
+}
+
 /* The name of a queue may contain slashes. */
 uint64_t task_origin_parse(struct slice origin, struct slice *source)
 {
@@ -59,4 +65,9 @@ uint64_t task_origin_parse(struct slice origin, struct slice *source)
 struct slice task_path(struct apply *apply, const struct task *task)
 {
     return text_of(apply, SLICE("/queues/"), task->queue, SLICE("/tasks/"), task->id);
+}
+
+struct slice task_group_path(struct arena *arena, struct slice queue, struct slice group)
+{
+    return arena_printf(arena, "/queues/%.*s/groups/%.*s", SLICE_ARGS(queue), SLICE_ARGS(group));
 }

@@ -1,6 +1,7 @@
 #include "coord/primitive/queue/rows/task_scan.h"
 
 #include "coord/primitive/queue/rows/queue_index.h"
+#include "coord/primitive/queue/rows/task_lookup.h"
 #include "coord/primitive/queue/rows/task_row.h"
 
 struct slice task_cursor(struct apply *apply, const struct task *task)
@@ -30,8 +31,14 @@ bool task_cursor_parse(struct slice text, uint64_t parts[TASK_CURSOR_PARTS])
 bool task_scan_begin(struct task_scan *scan, struct apply *apply, struct slice queue, uint64_t state,
                      struct slice cursor)
 {
+    return task_scan_begin_group(scan, apply, queue, (struct slice){0}, state, cursor);
+}
+
+bool task_scan_begin_group(struct task_scan *scan, struct apply *apply, struct slice queue,
+                           struct slice group, uint64_t state, struct slice cursor)
+{
     uint64_t at[TASK_CURSOR_PARTS];
-    *scan = (struct task_scan){.apply = apply, .from = key_named(KEY_TASK_STATE, queue)};
+    *scan = (struct task_scan){.apply = apply, .from = lookup_states(apply, queue, group)};
     scan->head = scan->from.size + (state > 0);
     if (cursor.size && (!task_cursor_parse(cursor, at) || (state && at[0] != state))) return false;
     if (cursor.size || state) key_byte(&scan->from, (uint8_t)(cursor.size ? at[0] : state));
@@ -45,7 +52,7 @@ bool task_scan_begin(struct task_scan *scan, struct apply *apply, struct slice q
 bool task_scan_next(struct task_scan *scan, struct task *task)
 {
     uint64_t id;
-    if (!queue_next_id(scan->apply, &scan->from, scan->head, &id)) return false;
+    if (!task_index_next(scan->apply->rows, &scan->from, scan->head, &id)) return false;
     CHECK(task_get(scan->apply, id, task));
     scan->looked++;
     return true;

@@ -42,7 +42,7 @@ void task_usage_infer_retention(struct queue *queue)
 
 void task_usage_save(struct queue *queue)
 {
-    struct storage_change of_tasks = {.bytes = queue->row.bytes - queue->saved_bytes};
+    struct storage_change of_tasks = {.bytes = task_usage_bytes(queue) - queue->saved_bytes};
     uint64_t bytes = task_usage_saved_bytes(queue, false), evictable = queue->saved_evictable,
              retained = queue->saved_retained;
     CHECK(queue->row.evictable <= queue->row.bytes);
@@ -69,16 +69,27 @@ static bool moves_within_quota(struct queue *queue, const struct task_spec *spec
                        storage_quota_of(queue->apply, "/queues/", spec->moved_from).use.name);
 }
 
+/* `growth` is a difference, modulo 2^64. */
+static bool admits_growth(struct queue *queue, uint64_t growth, struct slice *detail)
+{
+    const struct storage_quota *quota = quota_of(queue);
+    *detail = storage_quota_excess(queue->apply, quota, task_usage_saved_bytes(queue, quota->use.level_6),
+                                   task_usage_bytes(queue) + growth);
+    return !detail->size;
+}
+
 /* Dead letters and firings are always accepted, because no client could send them again. */
 bool task_usage_admits(struct queue *queue, const struct task_spec *spec, const struct task *replaced,
                        struct slice *detail)
 {
     if (spec->is_letter || spec->is_firing || moves_within_quota(queue, spec)) return true;
     uint64_t bytes = TASK_BASE_BYTES + task_content_size(&spec->options.content);
-    const struct storage_quota *quota = quota_of(queue);
-    *detail = storage_quota_excess(queue->apply, quota, task_usage_saved_bytes(queue, quota->use.level_6),
-                                   queue->row.bytes + bytes - (replaced ? replaced->bytes : 0));
-    return !detail->size;
+    return admits_growth(queue, bytes - (replaced ? replaced->bytes : 0), detail);
+}
+
+bool task_usage_admits_group(struct queue *queue, struct slice *detail)
+{
+    return admits_growth(queue, GROUP_SETTINGS_BYTES, detail);
 }
 
 void task_usage_set_body(struct queue *queue, struct task *task, const struct task_body *body)

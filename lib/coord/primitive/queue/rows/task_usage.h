@@ -9,7 +9,13 @@
 
 #include "coord/primitive/queue/queue.h"
 
-enum { TASK_BASE_BYTES = 128 };
+enum { TASK_BASE_BYTES = 128, GROUP_SETTINGS_BYTES = 256 };
+
+/* Returns what a quota counts for the queue's tasks and for the settings of its groups. */
+static inline uint64_t task_usage_bytes(const struct queue *queue)
+{
+    return queue->row.bytes + queue->row.set_groups * GROUP_SETTINGS_BYTES;
+}
 
 static inline bool task_usage_retains(const struct queue *queue)
 {
@@ -18,7 +24,7 @@ static inline bool task_usage_retains(const struct queue *queue)
 
 static inline void task_usage_mark_saved(struct queue *queue)
 {
-    queue->saved_bytes = queue->row.bytes;
+    queue->saved_bytes = task_usage_bytes(queue);
     queue->saved_retained = task_usage_retains(queue) ? queue->row.evictable : queue->row.result_bytes;
     queue->saved_evictable = queue->row.evictable - queue->saved_retained;
     queue->saved_settings = queue->row.config || queue->row.paused || queue->row.draining;
@@ -29,6 +35,8 @@ uint64_t task_usage_saved_bytes(const struct queue *queue, bool level_6);
 /* Returns false and sets `detail` if the task would exceed a quota. `replaced` is NULL for a new task. */
 bool task_usage_admits(struct queue *queue, const struct task_spec *spec, const struct task *replaced,
                        struct slice *detail);
+/* The same for the first setting of a task group. */
+bool task_usage_admits_group(struct queue *queue, struct slice *detail);
 bool task_usage_exceeds_quota(struct queue *queue);
 void task_usage_set_body(struct queue *queue, struct task *task, const struct task_body *body);
 void task_usage_add_result(struct queue *queue, struct task *task, struct slice result);

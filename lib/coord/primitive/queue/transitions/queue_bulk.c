@@ -2,6 +2,7 @@
 
 #include "coord/budget.h"
 #include "coord/primitive/queue/rows/queue_index.h"
+#include "coord/primitive/queue/rows/task_lookup.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
@@ -75,7 +76,7 @@ static bool next_pass(struct bulk_walk *walk)
 /* Moves *at to the next index entry. Returns false at the end of the pass. */
 static bool next_entry(const struct bulk_walk *walk, struct bulk_position *at)
 {
-    struct key key = key_named(KEY_TASK_STATE, walk->args->queue);
+    struct key key = walk->prefix;
     key_byte(&key, (uint8_t)at->state);
     const size_t head = key.size;
     key_number(&key, at->order);
@@ -97,6 +98,7 @@ bool bulk_begin(struct bulk_walk *walk, struct apply *apply, struct bulk_plan pl
                 const struct many_args *args, struct many_result *result)
 {
     *walk = (struct bulk_walk){.apply = apply, .args = args, .result = result, .plan = plan};
+    walk->prefix = lookup_states(apply, args->queue, args->group);
     if (args->cursor.size) return parse_cursor(args->cursor, &walk->at) && place_in_plan(walk);
     walk->at = (struct bulk_position){
         .start = apply->index, .start_ms = apply->time_ms, .last_id = task_last_id(apply)};

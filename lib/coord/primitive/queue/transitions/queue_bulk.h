@@ -31,6 +31,7 @@ struct bulk_walk {
     const struct many_args *args;
     struct many_result *result;
     struct bulk_plan plan;
+    struct key prefix; /* Of the index that the walk reads. */
     struct bulk_position at;
     uint64_t looked; /* The rows that this request has inspected. */
 };

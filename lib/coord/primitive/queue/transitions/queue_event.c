@@ -3,6 +3,7 @@
 #include "coord/primitive/queue/rows/queue_error.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/queue_timers.h"
+#include "coord/primitive/queue/rows/task_group.h"
 
 /* The claim that ended with this change; NULL: none did. */
 static const struct attempt *ended_now(const struct queue *queue, const struct task *task)
@@ -55,12 +56,23 @@ void queue_emit(struct queue *queue, enum queue_event event)
               arena_printf(queue->apply->arena, "/queues/%.*s", SLICE_ARGS(queue->name)), told, 0);
 }
 
+void task_group_emit(struct queue *queue, struct slice name)
+{
+    struct apply *apply = queue->apply;
+    struct task_group_event *told = arena_alloc(apply->arena, sizeof *told);
+    const struct group_limits limits = task_group_limits(queue, name);
+    *told = (struct task_group_event){queue->name, name, limits.concurrency, limits.rate,
+                                      task_group_is_paused(queue, name)};
+    event_add(apply, primitive_by_code(QUEUE_CODE), QUEUE_GROUP_CHANGED,
+              task_group_path(apply->arena, queue->name, name), told, 0);
+}
+
 void queue_event_read(struct rows *rows, struct arena *arena, struct event *event)
 {
     const struct slice parent = SLICE("/queues/"), between = SLICE("/tasks/");
     (void)rows;
     event->shape = event->kind->shape ? event->kind->shape : event->kind->kept;
-    if (!event->kind->shape) return; /* of the queue itself */
+    if (!event->kind->shape) return; /* It concerns no task. */
     struct task_event *told = arena_alloc(arena, sizeof *told);
     *told = *(const struct task_event *)event->data;
     struct slice path = slice_skip(event->path, parent.size);

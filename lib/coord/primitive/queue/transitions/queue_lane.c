@@ -6,14 +6,22 @@
 #include "coord/level.h"
 #include "coord/primitive/queue/rows/queue_index.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
+#include "coord/primitive/queue/rows/task_group.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/queue_rate.h"
 #include "coord/primitive/queue/transitions/queue_ready.h"
 #include "coord/thresholds.h"
 
-bool queue_blocks_group(const struct queue *queue)
+bool task_blocks_group(struct queue *queue, const struct task *task)
 {
-    return queue->config.group_concurrency == 1 && queue->config.group_on_fail == GROUP_BLOCK;
+    return task_group_limits(queue, task->group).concurrency == 1 &&
+           queue->config.group_on_fail == GROUP_BLOCK;
+}
+
+static struct group_limits limits_of(struct queue *queue, enum lane_kind kind, struct slice name)
+{
+    if (kind == LANE_GROUP) return task_group_limits(queue, name);
+    return (struct group_limits){queue->config.key_concurrency, queue->config.key_rate, false};
 }
 
 /* --- a lane in hand --- */
@@ -24,6 +32,7 @@ struct lane_hand {
     enum lane_kind kind;
     struct slice name;
     uint64_t concurrency, rate;
+    bool is_closed;
 };
 
 static struct slice lane_what(struct lane_hand *lane)
@@ -35,24 +44,23 @@ static struct slice lane_what(struct lane_hand *lane)
 
 static struct lane_hand take(struct queue *queue, enum lane_kind kind, struct slice name)
 {
-    const struct queue_config *config = &queue->config;
-    bool group = kind == LANE_GROUP;
+    const struct group_limits limits = limits_of(queue, kind, name);
     struct lane_hand lane = {.queue = queue,
                              .kind = kind,
                              .name = name,
-                             .concurrency = group ? config->group_concurrency : config->key_concurrency,
-                             .rate = group ? config->group_rate : config->key_rate};
+                             .concurrency = limits.concurrency,
+                             .rate = limits.rate,
+                             .is_closed = limits.is_closed};
     struct key key = lane_key(queue->name, kind, name);
     row_get(queue->apply, key_slice(&key), &lane_record, &lane.row);
     return lane;
 }
 
-static bool limited(const struct queue *queue, enum lane_kind kind, struct slice name)
+static bool limited(struct queue *queue, enum lane_kind kind, struct slice name)
 {
-    const struct queue_config *config = &queue->config;
     if (!name.size) return false;
-    return kind == LANE_GROUP ? config->group_concurrency || config->group_rate
-                              : config->key_concurrency || config->key_rate;
+    const struct group_limits limits = limits_of(queue, kind, name);
+    return limits.concurrency || limits.rate || limits.is_closed;
 }
 
 /* Those that passed are as good as handed out. */
@@ -73,6 +81,7 @@ static bool rate_lets_pass(const struct lane_hand *lane, uint64_t *at_ms)
 static bool may_pass(const struct lane_hand *lane, uint64_t *at_ms)
 {
     *at_ms = 0;
+    if (lane->is_closed) return false;
     if (lane->row.blockers || (lane->concurrency && lane->row.held >= lane->concurrency)) return false;
     if (!lane->rate) return true;
     return lane->row.unclaimed < lane->queue->config.rate_burst && rate_lets_pass(lane, at_ms);
@@ -204,6 +213,8 @@ static void go_on_from_group(struct queue *queue, struct task *task)
 
 void lane_enter(struct queue *queue, struct task *task)
 {
+    if (queue->row.set_groups && task_group_limits(queue, task->group).is_closed)
+        lane_give_back(queue, task, false);
     if (task->former_wait)
         task->stage = STAGE_FORMER;
     else if (enter(queue, task, LANE_GROUP))
@@ -253,8 +264,7 @@ static void advance(struct lane_hand *lane)
     }
 }
 
-/* Admits waiting tasks to a lane whose limits or rate allowance may have changed. */
-static void lane_look(struct queue *queue, enum lane_kind kind, struct slice name)
+void lane_look(struct queue *queue, enum lane_kind kind, struct slice name)
 {
     struct lane_hand lane = take(queue, kind, name);
     advance(&lane);
@@ -293,7 +303,8 @@ static void handed_out(struct queue *queue, enum lane_kind kind, struct slice na
 
 void lane_claimed(struct queue *queue, struct task *task)
 {
-    if (task->holds_group && queue->config.group_rate) handed_out(queue, LANE_GROUP, task->group);
+    if (task->holds_group && task_group_limits(queue, task->group).rate)
+        handed_out(queue, LANE_GROUP, task->group);
     if (task->holds_key && queue->config.key_rate) handed_out(queue, LANE_KEY, task->key);
 }
 
@@ -301,7 +312,7 @@ uint64_t lane_rate_wait_ms(struct queue *queue, const struct task *task, enum la
 {
     uint64_t at_ms, now_ms = queue->apply->time_ms;
     bool group = kind == LANE_GROUP, holds = group ? task->holds_group : task->holds_key;
-    uint64_t rate = group ? queue->config.group_rate : queue->config.key_rate;
+    uint64_t rate = limits_of(queue, kind, group ? task->group : task->key).rate;
     if (!holds || !rate || !rule_holds(queue->apply, RULE_QUEUE_LIMITS)) return 0;
     struct lane_hand lane = take(queue, kind, group ? task->group : task->key);
     return rate_lets_pass(&lane, &at_ms) ? 0 : at_ms - now_ms;
@@ -342,7 +353,7 @@ static bool retry_keeps_key(struct queue *queue, const struct task *task)
     if (!task->holds_key || task->dedup != DEDUP_WAITING || queue->config.key_concurrency != 1 ||
         queue->config.key_rate || !rule_holds(queue->apply, RULE_NEWEST_OF_KEY))
         return false;
-    return !task->group.size || (task->holds_group && queue_blocks_group(queue));
+    return !task->group.size || (task->holds_group && task_blocks_group(queue, task));
 }
 
 void lane_keep_for_retry(struct queue *queue, struct task *task)
@@ -350,7 +361,7 @@ void lane_keep_for_retry(struct queue *queue, struct task *task)
     if (retry_keeps_key(queue, task))
         lane_keep(queue, task);
     else
-        lane_give_back(queue, task, queue_blocks_group(queue));
+        lane_give_back(queue, task, task_blocks_group(queue, task));
 }
 
 void lane_keep(struct queue *queue, struct task *task)
@@ -420,18 +431,34 @@ static void line_up(struct queue *queue, struct task *task)
     advance(&lane);
 }
 
+bool lane_hold_back(struct queue *queue, struct task *task)
+{
+    if (!task_group_limits(queue, task->group).is_closed &&
+        !(task->holds_group && is_crowded(queue, LANE_GROUP, task->group)))
+        return false;
+    line_up(queue, task);
+    queue->changed = true;
+    return true;
+}
+
+uint64_t lane_waiting(struct queue *queue, struct slice group)
+{
+    return take(queue, LANE_GROUP, group).row.waiting;
+}
+
 /* With group_on_fail=skip, an immediate retry does not take back the slot that it has just passed on. */
 bool lane_give_way(struct queue *queue, struct task *task)
 {
     struct task older;
     uint64_t id;
-    if (queue->config.group_concurrency != 1 || !rule_holds(queue->apply, RULE_GROUP_ORDER_HOLDS))
+    if (task_group_limits(queue, task->group).concurrency != 1 ||
+        !rule_holds(queue->apply, RULE_GROUP_ORDER_HOLDS))
         return false;
     struct key from = lane_waiting_key(queue->name, LANE_GROUP, task->group);
     const size_t head = from.size;
     if (!queue_next_id(queue->apply, &from, head, &id) || id > task->id) return false;
     CHECK(task_get(queue->apply, id, &older));
-    bool is_skipped = !queue_blocks_group(queue) && older.attempts > older.redriven_after;
+    bool is_skipped = !task_blocks_group(queue, task) && older.attempts > older.redriven_after;
     if (is_skipped && (!queue_next_id(queue->apply, &from, head, &id) || id > task->id)) return false;
     line_up(queue, task);
     queue->changed = true;
@@ -448,8 +475,8 @@ void lane_renew(struct queue *queue, struct task *task)
         if (!task->holds_key) hold_claimed(queue, task, LANE_KEY, task->key);
         task_put(queue->apply, task);
     } else if (task->state == TASK_SCHEDULED &&
-               (task->holds_key || (task->holds_group && !queue_blocks_group(queue)))) {
-        lane_give_back(queue, task, queue_blocks_group(queue));
+               (task->holds_key || (task->holds_group && !task_blocks_group(queue, task)))) {
+        lane_give_back(queue, task, task_blocks_group(queue, task));
         task_put(queue->apply, task);
     }
 }

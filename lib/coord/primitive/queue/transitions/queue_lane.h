@@ -35,8 +35,15 @@ uint64_t lane_rate_wait_ms(struct queue *queue, const struct task *task, enum la
 /* Gives an existing task the slots that new settings require, or releases those that it no longer needs.
  * The task is stored, and the caller's copy is stale afterwards. */
 void lane_renew(struct queue *queue, struct task *task);
-/* Returns whether a failing task at the head of an ordered group blocks that group. */
-bool queue_blocks_group(const struct queue *queue);
+/* Returns whether the task keeps the slot of its group while it waits for a retry. */
+bool task_blocks_group(struct queue *queue, const struct task *task);
+/* Moves a task from KEY_READY back to its lane if the settings of its group do not let it start. Returns true if it
+ * did. The task is then stored, and the caller's copy is stale. */
+bool lane_hold_back(struct queue *queue, struct task *task);
+/* Returns the number of tasks that wait in the lane of a group. */
+uint64_t lane_waiting(struct queue *queue, struct slice group);
+/* Admits waiting tasks to a lane whose limits or rate allowance may have changed. */
+void lane_look(struct queue *queue, enum lane_kind kind, struct slice name);
 /* Lets a returning task keep its slots, as far as the current limits allow. */
 void lane_keep(struct queue *queue, struct task *task);
 /* Gives a claimed task the slots of its lanes even if they have no limit, because they may get one. */

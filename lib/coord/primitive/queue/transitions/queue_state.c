@@ -7,6 +7,8 @@
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/queue_timers.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_group.h"
+#include "coord/primitive/queue/rows/task_lookup.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/rows/task_usage.h"
 #include "coord/primitive/queue/transitions/queue_dependencies.h"
@@ -25,6 +27,7 @@ static void depart(struct queue *queue, struct task *task)
     CHECK(task_index_remove(queue->apply->rows, task_state_key(&key, task)) &&
           queue->row.counts[task->state]);
     queue->row.counts[task->state]--;
+    if (task->group.size) lookup_remove_state(queue, task);
     if (task->state == TASK_READY) lane_leave(queue, task);
     if (task->state != TASK_CLAIMED) return;
     lease_detach(queue->apply, task->lease, QUEUE_CODE, task_tag(queue->apply, task->id));
@@ -65,6 +68,7 @@ static void arrive(struct queue *queue, struct task *task, enum task_state state
     struct key key;
     task_index_add(apply, task_state_key(&key, task));
     queue->row.counts[state]++;
+    if (task->group.size) lookup_add_state(queue, task);
     queue->changed = true;
     if (state == TASK_READY) {
         if (!task->expires_ms && task->ttl_ms) task->expires_ms = apply->time_ms + task->ttl_ms;
@@ -96,7 +100,8 @@ static void settle(struct queue *queue, struct task *task)
 
 enum task_state task_start_in_order(struct queue *queue, struct task *task)
 {
-    if (!task->group.size || !queue->config.group_concurrency || !queue->row.counts[TASK_SCHEDULED] ||
+    if (!task->group.size || !queue->row.counts[TASK_SCHEDULED] ||
+        !task_group_limits(queue, task->group).concurrency ||
         !timer_line_is_behind(queue->apply, queue->name))
         return TASK_READY;
     task->not_before_ms = queue->apply->time_ms;
@@ -111,6 +116,7 @@ void task_begin(struct queue *queue, struct task *task, const struct task_body *
     task->is_plain = rule_holds(queue->apply, RULE_PAYLOAD_IN_TASK_ROW); /* If the body allows it. */
     task_put_body(queue->apply, task, body);
     task_usage_set_body(queue, task, body);
+    lookup_add(queue, task);
     queue->row.enqueued++;
     queue_now(queue)->enqueued++;
     if (state == TASK_READY) state = task_start_in_order(queue, task);
@@ -132,11 +138,20 @@ void task_enter(struct queue *queue, struct task *task, enum task_state state)
     settle(queue, task);
 }
 
+/* The task's own event names only its new group. */
+static void change_group(struct queue *queue, struct task *task, struct slice group)
+{
+    lookup_remove(queue, task);
+    if (task->group.size && rule_holds(queue->apply, RULE_TASK_GROUPS)) task_group_emit(queue, task->group);
+    task->group = group;
+    lookup_add(queue, task);
+}
+
 void task_begin_again(struct queue *queue, struct task *task, struct slice group, enum task_state state)
 {
     depart(queue, task);
     lane_give_back(queue, task, false);
-    task->group = group;
+    if (!slice_equal(task->group, group)) change_group(queue, task, group);
     if (state == TASK_READY) state = task_start_in_order(queue, task);
     if (state == TASK_READY) state = task_admit(queue->apply, task);
     arrive(queue, task, state, false);
@@ -145,6 +160,7 @@ void task_begin_again(struct queue *queue, struct task *task, struct slice group
 
 bool task_hold_back(struct queue *queue, struct task *task)
 {
+    if (queue->row.set_groups && lane_hold_back(queue, task)) return true;
     if (task->holds_group && lane_give_way(queue, task)) return true;
     if (!task_has_conditions(task)) return false;
     bool was_aside = task->slot == SLOT_ASIDE;

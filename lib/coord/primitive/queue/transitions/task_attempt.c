@@ -131,7 +131,7 @@ void task_complete(struct queue *queue, struct task *task, struct slice result, 
 
 void task_retry_after(struct queue *queue, struct task *task, uint64_t delay_ms)
 {
-    uint64_t rate_ms = queue_blocks_group(queue) ? lane_rate_wait_ms(queue, task, LANE_GROUP) : 0;
+    uint64_t rate_ms = task_blocks_group(queue, task) ? lane_rate_wait_ms(queue, task, LANE_GROUP) : 0;
     if (rate_ms > delay_ms) delay_ms = rate_ms;
     task->not_before_ms = queue->apply->time_ms + delay_ms;
     task->by_wall_time = false;

@@ -6,6 +6,7 @@
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_timers.h"
 #include "coord/primitive/queue/rows/task_body.h"
+#include "coord/primitive/queue/rows/task_lookup.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/rows/task_scan.h"
 #include "coord/primitive/queue/rows/task_usage.h"
@@ -30,6 +31,7 @@ static void leave_index(struct queue *queue, const struct task *task)
 {
     struct key key;
     CHECK(task_index_remove(queue->apply->rows, task_state_key(&key, task)));
+    if (task->group.size) lookup_remove_state(queue, task);
     if (!is_among_results(&queue->row, task)) return;
     queue->row.results.count--;
     queue->changed = true;
@@ -41,6 +43,7 @@ void task_forget(struct queue *queue, struct task *task)
     if (task->parents) parents_let_all_go(queue->apply, task);
     if (task->key_order) key_history_leave(queue->apply, task);
     leave_index(queue, task);
+    lookup_remove(queue, task);
     queue->row.counts[task->state]--;
     queue->changed = true;
     task_usage_remove(queue, task);
@@ -75,6 +78,7 @@ static void task_forget_or_keep(struct queue *queue, uint64_t id)
     task.order = queue->apply->index;
     task.since_ms = queue->apply->time_ms;
     task_index_add(queue->apply, task_state_key(&key, &task));
+    if (task.group.size) lookup_add_state(queue, &task);
     task_put(queue->apply, &task);
     if (revisits) dependants_emit(queue->apply, &task);
 }

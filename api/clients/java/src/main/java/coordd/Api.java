@@ -2786,6 +2786,29 @@ public final class Api {
         public TaskTold(String id, String queue, String state, long attempts, long failures, long losses, long releases, String notBefore, String deadReason, boolean cancelRequested, String cancelReason, String warning) { this(id, queue, state, attempts, failures, losses, releases, notBefore, deadReason, cancelRequested, cancelReason, null, warning); }
     }
 
+    /** The operation {@code queue.cancel_many}. */
+    public static QueueCancelManyArgs queueCancelMany(String queue, String group) { return new QueueCancelManyArgs().with("queue", queue).with("group", group); }
+
+    public static final class QueueCancelManyArgs extends Arguments<QueueCancelManyArgs> implements Operation<QueueCancelledMany> {
+        private QueueCancelManyArgs() {}
+        @Override public String operationName() { return "queue.cancel_many"; }
+        @Override public Class<QueueCancelledMany> resultType() { return QueueCancelledMany.class; }
+        public QueueCancelManyArgs reason(String reason) { return with("reason", reason); }
+        public QueueCancelManyArgs grace(Duration grace) { return with("grace", grace); }
+        public QueueCancelManyArgs limit(long limit) { return with("limit", limit); }
+        public QueueCancelManyArgs cursor(String cursor) { return with("cursor", cursor); }
+        public QueueCancelManyArgs dryRun(boolean dryRun) { return with("dry_run", dryRun); }
+        public QueueCancelManyArgs assumeDead(boolean assumeDead) { return with("assume_dead", assumeDead); }
+    }
+
+    public record QueueCancelledMany(
+            String queue,
+            long cancelled,
+            long requested,
+            boolean more,
+            String cursor,
+            String warning) {}
+
     /** The operation {@code queue.claim}. */
     public static QueueClaimArgs queueClaim(String queue) { return new QueueClaimArgs().with("queue", queue); }
 
@@ -3087,6 +3110,43 @@ public final class Api {
         public QueueGetArgs maxWait(Duration maxWait) { return with("wait", maxWait); }
     }
 
+    /** The operation {@code queue.get_group}. */
+    public static QueueGetGroupArgs queueGetGroup(String queue, String group) { return new QueueGetGroupArgs().with("queue", queue).with("group", group); }
+
+    public static final class QueueGetGroupArgs extends Arguments<QueueGetGroupArgs> implements Operation<TaskGroup> {
+        private QueueGetGroupArgs() {}
+        @Override public String operationName() { return "queue.get_group"; }
+        @Override public Class<TaskGroup> resultType() { return TaskGroup.class; }
+        public QueueGetGroupArgs consistency(String consistency) { return with("consistency", consistency); }
+        public QueueGetGroupArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
+        public QueueGetGroupArgs since(long since) { return with("since", since); }
+        public QueueGetGroupArgs sinceTime(Instant sinceTime) { return with("since_time", sinceTime); }
+        public QueueGetGroupArgs maxWait(Duration maxWait) { return with("wait", maxWait); }
+    }
+
+    public record TaskGroupConfig(
+            long concurrency,
+            long rate) {}
+
+    public record TaskGroup(
+            String queue,
+            String group,
+            long scheduled,
+            long blocked,
+            long ready,
+            long claimed,
+            long done,
+            long dead,
+            long cancelled,
+            long expired,
+            long length,
+            boolean paused,
+            TaskGroupConfig config,
+            List<String> overrides,
+            boolean incomplete,
+            long revision,
+            String warning) {}
+
     /** The operation {@code queue.get_task}. */
     public static QueueGetTaskArgs queueGetTask(String queue, String id) { return new QueueGetTaskArgs().with("queue", queue).with("id", id); }
 
@@ -3197,6 +3257,28 @@ public final class Api {
             long revision,
             String warning) {}
 
+    /** The operation {@code queue.list_groups}. */
+    public static QueueListGroupsArgs queueListGroups(String queue) { return new QueueListGroupsArgs().with("queue", queue); }
+
+    public static final class QueueListGroupsArgs extends Arguments<QueueListGroupsArgs> implements Operation<TaskGroups> {
+        private QueueListGroupsArgs() {}
+        @Override public String operationName() { return "queue.list_groups"; }
+        @Override public Class<TaskGroups> resultType() { return TaskGroups.class; }
+        public QueueListGroupsArgs prefix(String prefix) { return with("prefix", prefix); }
+        public QueueListGroupsArgs limit(long limit) { return with("limit", limit); }
+        public QueueListGroupsArgs cursor(String cursor) { return with("cursor", cursor); }
+        public QueueListGroupsArgs onlyPaused(boolean onlyPaused) { return with("only_paused", onlyPaused); }
+        public QueueListGroupsArgs consistency(String consistency) { return with("consistency", consistency); }
+        public QueueListGroupsArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
+    }
+
+    public record TaskGroups(
+            List<TaskGroup> groups,
+            String cursor,
+            long revision,
+            boolean incomplete,
+            String warning) {}
+
     /** The operation {@code queue.list_tasks}. */
     public static QueueListTasksArgs queueListTasks(String queue) { return new QueueListTasksArgs().with("queue", queue); }
 
@@ -3214,6 +3296,8 @@ public final class Api {
         public QueueListTasksArgs search(String search) { return with("search", search); }
         public QueueListTasksArgs error(String error) { return with("error", error); }
         public QueueListTasksArgs byError(boolean byError) { return with("by_error", byError); }
+        public QueueListTasksArgs enqueuedAfter(Instant enqueuedAfter) { return with("enqueued_after", enqueuedAfter); }
+        public QueueListTasksArgs enqueuedBefore(Instant enqueuedBefore) { return with("enqueued_before", enqueuedBefore); }
         public QueueListTasksArgs consistency(String consistency) { return with("consistency", consistency); }
         public QueueListTasksArgs minRevision(long minRevision) { return with("min_revision", minRevision); }
         public QueueListTasksArgs since(long since) { return with("since", since); }
@@ -3242,7 +3326,10 @@ public final class Api {
             String since,
             @JsonName("not_before") String notBefore,
             Long token,
-            Map<String, String> headers) {}
+            Map<String, String> headers,
+            Json progress) {
+        public TaskItem(String id, String queue, String state, Json payload, long priority, String key, String group, long attempts, long failures, long losses, long releases, String worker, String error, String deadReason, boolean cancelRequested, String cancelReason, String enqueuedAt, String since, String notBefore, Long token, Map<String, String> headers) { this(id, queue, state, payload, priority, key, group, attempts, failures, losses, releases, worker, error, deadReason, cancelRequested, cancelReason, enqueuedAt, since, notBefore, token, headers, null); }
+    }
 
     public record TaskErrorGroup(
             String error,
@@ -3386,6 +3473,18 @@ public final class Api {
         public QueuePatchArgs paused(boolean paused) { return with("paused", paused); }
         public QueuePatchArgs draining(boolean draining) { return with("draining", draining); }
         public QueuePatchArgs ifMatch(long ifMatch) { return with("if_match", ifMatch); }
+    }
+
+    /** The operation {@code queue.patch_group}. */
+    public static QueuePatchGroupArgs queuePatchGroup(String queue, String group) { return new QueuePatchGroupArgs().with("queue", queue).with("group", group); }
+
+    public static final class QueuePatchGroupArgs extends Arguments<QueuePatchGroupArgs> implements Operation<TaskGroup> {
+        private QueuePatchGroupArgs() {}
+        @Override public String operationName() { return "queue.patch_group"; }
+        @Override public Class<TaskGroup> resultType() { return TaskGroup.class; }
+        public QueuePatchGroupArgs paused(boolean paused) { return with("paused", paused); }
+        public QueuePatchGroupArgs concurrency(long concurrency) { return with("concurrency", concurrency); }
+        public QueuePatchGroupArgs rate(long rate) { return with("rate", rate); }
     }
 
     /** The operation {@code queue.pause}. */
