@@ -108,14 +108,15 @@ void poll_add_queue_scope(struct call *call, struct watch_request *request)
 
 void polls_task_groups_changed(struct watches *watches, struct arena *arena, const struct event *events)
 {
-    const struct task_event *last = NULL;
+    struct slice last_queue = {0}, last_group = {0}, id;
     for (; events; events = events->link.next) {
-        if (events->shape != queue_events[QUEUE_TASK_READY - 1].shape) continue;
-        const struct task_event *task = events->data;
-        if (!task->group.size ||
-            (last && slice_equal(last->group, task->group) && slice_equal(last->queue, task->queue)))
-            continue;
-        polls_wake_path(watches, arena, task_group_path(arena, task->queue, task->group));
-        last = task;
+        if (events->kind->kept != queue_events[QUEUE_TASK_READY - 1].kept) continue;
+        struct slice group = ((const struct task_event *)events->data)->group;
+        if (!group.size) continue;
+        struct slice queue = task_path_parse(events->path, &id);
+        if (slice_equal(group, last_group) && slice_equal(queue, last_queue)) continue;
+        polls_wake_path(watches, arena, task_group_path(arena, queue, group));
+        last_queue = queue;
+        last_group = group;
     }
 }

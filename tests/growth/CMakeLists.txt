@@ -8,4 +8,7 @@ if(NOT COORDD_SANITIZE)
   add_pytest(growth.scenes full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_scenes.py
     ENVIRONMENT "TEST_LOCKSTEP=$<TARGET_FILE:growth_lockstep>" "TEST_COORDD=$<TARGET_FILE:coordd_metered>"
       "PYTHONPATH=${CMAKE_SOURCE_DIR}")
+  add_pytest(growth.task_groups full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_task_groups.py
+    ENVIRONMENT "TEST_LOCKSTEP=$<TARGET_FILE:growth_lockstep>" "TEST_COORDD=$<TARGET_FILE:coordd_metered>"
+      "PYTHONPATH=${CMAKE_SOURCE_DIR}")
 endif()

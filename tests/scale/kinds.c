@@ -50,6 +50,8 @@ static const struct kind written[] = {
     {"tasks", "queue.enqueue", .arguments = "{'queue':'q'}"},
     {"delayed tasks in groups", "queue.enqueue",
      .arguments = "{'queue':'q','group':'o#','key':'o#','delay':'1d'}"},
+    {"paused task groups", "queue.patch_group", "{'queue':'q','group':'o#','paused':true}", "queue.put",
+     .first_arguments = "{'queue':'q'}"},
     {"claimed tasks", "txn",
      .arguments =
          "{'then':[{'op':'queue.enqueue','queue':'q'},{'op':'queue.claim','queue':'q','ttl':'1h'}]}"},

@@ -22,6 +22,7 @@
 #include "coord/codec/time_text.h"
 #include "coord/txn/txn.h"
 #include "tests/script/output.h"
+#include "tests/support/level_jump.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"
 
@@ -291,7 +292,7 @@ static void run(struct script *script, struct slice line)
     else if (slice_is(name, "term"))
         script->term = number(words_take(&line));
     else if (slice_is(name, "level"))
-        level_begin(script->rows, number(words_take(&line)));
+        level_jump(script->rows, number(words_take(&line)), script->index);
     else if (slice_is(name, "assume_dead"))
         former_default = ASSUME_DEAD;
     else if (slice_is(name, "count"))

@@ -563,6 +563,7 @@ size_t judge_leases(void);          /* of clients, that are there now */
 /* --- judge_queue.c --- */
 
 struct left_task {
+    const char *limited_group; /* Its task group if that may have a pause or limit, or NULL. */
     const char *queue;
     uint64_t id, state, due_in_ms; /* due: scheduled for then */
     bool held_up;                  /* it needs a task that did not succeed, and was told to wait */

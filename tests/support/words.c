@@ -29,7 +29,10 @@ bool words_set(struct setting *setting, struct slice line)
             setting->complaint = arena_printf(setting->arena, "unknown argument %.*s", SLICE_ARGS(word));
             return false;
         }
-        if (!setting_text(setting, field, unquoted(slice_skip(word, size + 1)))) return false;
+        struct slice value = slice_skip(word, size + 1);
+        bool resets = record_changes(setting->record) && field->type == FIELD_UINT && slice_is(value, "null");
+        if (!(resets ? setting_null(setting, field) : setting_text(setting, field, unquoted(value))))
+            return false;
     }
     return setting_done(setting);
 }

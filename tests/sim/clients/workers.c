@@ -300,12 +300,33 @@ static struct call *set_p(void)
     return make_call("queue.put", line);
 }
 
+/* Queue o keeps its default settings, so that the order of its groups is always checked. */
+static struct call *operate_group(void)
+{
+    char line[LINE];
+    uint64_t dice = draw(6);
+    snprintf(line, sizeof line, "queue=%c", dice < 3 ? 'p' : some_queue());
+    if (dice == 5) return make_call("queue.list_groups", line);
+    option(line, 1, " group=%c", (char)('g' + draw(2)));
+    if (dice == 4) return make_call("queue.get_group", line);
+    if (dice == 3) {
+        option(line, 2, " grace=%llums", (unsigned long long)draw(2000));
+        option(line, 3, " limit=2");
+        return make_call("queue.cancel_many", line);
+    }
+    option(line, 1, " paused=%s", draw(3) ? "false" : "true");
+    option(line, 3, " concurrency=%s", draw(2) ? "null" : "3");
+    option(line, 4, " rate=%s", draw(2) ? "null" : "8");
+    return make_call("queue.patch_group", line);
+}
+
 static struct call *operate(void)
 {
     static const char *const some[] = {"queue.pause", "queue.resume", "queue.resume",
                                        "queue.drain", "queue.purge",  "queue.redrive"};
     char line[LINE];
     if (draw(8) == 0) return set_p();
+    if (draw(4) == 0) return operate_group();
     if (grant_delivery_count && draw(3) == 0) {
         const struct told_task *task = &told[draw(grant_delivery_count < TOLD ? grant_delivery_count : TOLD)];
         snprintf(line, sizeof line, "queue=%c id=%llu", task->queue, (unsigned long long)task->id);
@@ -373,6 +394,11 @@ struct call *workers_sweep(unsigned number)
         return make_call("group.put", line);
     }
     bool some = judge_queue_left(&left);
+    if (some && left.limited_group) {
+        snprintf(line, sizeof line, "queue=%s group='%s' paused=false concurrency=0 rate=0", left.queue,
+                 left.limited_group);
+        return make_call("queue.patch_group", line);
+    }
     if (some && draw(3) == 0 && (left.held_up || left.due_in_ms > FAR_MS)) {
         snprintf(line, sizeof line, "queue=%s id=%llu", left.queue, (unsigned long long)left.id);
         return make_call("queue.cancel", line);

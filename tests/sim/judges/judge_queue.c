@@ -14,6 +14,8 @@
 #include "coord/lease/lease.h"
 #include "coord/level.h"
 #include "coord/coord.h"
+#include "coord/primitive/queue/contract/task_group_fields.h"
+#include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/txn/txn.h"
 #include "tests/sim/judges/ending_leases.h"
@@ -146,6 +148,21 @@ static void told_of_cancel(const struct apply *apply, const struct operation *op
     if (!task->cancel_ms || until_ms < task->cancel_ms) task->cancel_ms = until_ms;
 }
 
+static void told_of_cancel_many(const struct apply *apply, const struct cancel_many_args *args)
+{
+    uint64_t until_ms = apply->time_ms + args->grace_ms;
+    if (args->dry_run) return;
+    CHAIN_EACH (event, &apply->events, link) {
+        if (event->primitive != &queue_primitive || event->kind->code != QUEUE_TASK_CANCEL_REQUESTED)
+            continue;
+        const struct task_event *asked = event->data;
+        struct slice id, queue = task_path_parse(event->path, &id);
+        struct model_task *task = model_find(task_id_of(id));
+        if (!task || !slice_equal(queue, args->queue) || !slice_equal(asked->group, args->group)) continue;
+        if (!task->cancel_ms || until_ms < task->cancel_ms) task->cancel_ms = until_ms;
+    }
+}
+
 /* queue.next ends claims at once, and may be answered later; `said`: what it says of each, NULL: not yet. */
 static void judge_next(const struct apply *apply, const struct operation *operation, const void *args,
                        const struct list *said)
@@ -266,6 +283,8 @@ static void told(const struct apply *apply, const struct operation *operation, c
         told_of_next(apply, operation, args, result->shape, result->data);
     else if (strcmp(name, "queue.cancel") == 0)
         told_of_cancel(apply, operation, args, result->shape, result->data);
+    else if (strcmp(name, "queue.cancel_many") == 0)
+        told_of_cancel_many(apply, args);
     else if (strcmp(name, "queue.enqueue_many") == 0)
         told_of_many(apply, operation, args, result->shape, result->data);
     else if (strcmp(name, "queue.enqueue") == 0)
@@ -359,8 +378,9 @@ static bool time_has_come(const struct apply *apply, const struct model_task *ta
 /* Commands that may end claims of tasks that they do not answer for one by one. */
 static bool may_end_any(const struct command *command)
 {
-    static const char *const names[] = {"txn",           "queue.cancel",       "queue.purge", "queue.delete",
-                                        "queue.enqueue", "queue.enqueue_many", "schedule.run"};
+    static const char *const names[] = {"txn",          "queue.cancel",     "queue.purge",
+                                        "queue.delete", "queue.enqueue",    "queue.enqueue_many",
+                                        "schedule.run", "queue.cancel_many"};
     const char *name = model_operation(command)->name;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strcmp(name, names[i]) == 0) return true;
@@ -545,7 +565,10 @@ bool judge_queue_left(struct left_task *left)
     for (const struct model_task *task = model_all(); task; task = task->next) {
         if (!model_live(task) || which-- > 0) continue;
         uint64_t now_ms = judge_time_ms();
-        *left = (struct left_task){.queue = task->queue->name,
+        const struct model_group *group = model_group_of(task);
+        *left = (struct left_task){.limited_group =
+                                       group && (group->paused || group->is_limited) ? group->name : NULL,
+                                   .queue = task->queue->name,
                                    .id = task->id,
                                    .state = task->state,
                                    .due_in_ms = task->starts_ms > now_ms ? task->starts_ms - now_ms : 0,

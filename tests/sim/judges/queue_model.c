@@ -103,6 +103,44 @@ struct model_queue *model_queues(void)
     return queues;
 }
 
+/* --- task groups --- */
+
+static struct model_group *groups;
+
+static struct model_group *find_group(const struct model_queue *queue, const char *name)
+{
+    struct model_group *group = groups;
+    while (group && (group->queue != queue || strcmp(group->name, name) != 0)) group = group->next;
+    return group;
+}
+
+const struct model_group *model_group_of(const struct model_task *task)
+{
+    return find_group(task->queue, task->group);
+}
+
+static void follow_groups(const struct command *command, const struct event *event)
+{
+    const struct task_group_event *told = event->data;
+    char queue[MODEL_NAME], name[MODEL_NAME];
+    for (struct model_group *group = groups; group && event->kind->code == QUEUE_REMOVED; group = group->next)
+        if (slice_is(slice_skip(event->path, strlen("/queues/")), group->queue->name)) group->paused = false;
+    if (event->kind->code != QUEUE_GROUP_CHANGED ||
+        !strncmp(model_operation(command)->name, "queue.enqueue", 13))
+        return;
+    copy_name(queue, told->queue);
+    copy_name(name, told->group);
+    struct model_group *group = find_group(model_queue(queue), name);
+    if (!group) {
+        group = memory_new(sizeof *group);
+        *group = (struct model_group){.next = groups, .queue = model_queue(queue)};
+        copy_name(group->name, told->group);
+        groups = group;
+    }
+    group->paused = told->paused;
+    group->is_limited = told->concurrency || told->rate;
+}
+
 /* --- a new task --- */
 
 static const struct answer *show(const struct model_task *task)
@@ -221,7 +259,7 @@ static void judge_order(const struct apply *apply, const struct model_task *task
 static void judge_group(const struct apply *apply, const struct model_task *task)
 {
     uint64_t freed = 0;
-    if (task->queue->config.group_concurrency != 1 || !task->group[0]) return;
+    if (task->queue->config.group_concurrency != 1 || !task->group[0] || model_group_of(task)) return;
     for (int round = 0; round < 2; round++)
         for (const struct model_task *other = newest; other; other = other->next) {
             if (other == task || other->queue != task->queue || strcmp(task->group, other->group) != 0)
@@ -241,7 +279,7 @@ static void judge_limits(const struct model_task *task)
     for (const struct model_task *other = newest; other; other = other->next) {
         if (other == task || other->queue != task->queue || !claimed(other)) continue;
         in_queue++;
-        in_group += task->group[0] && strcmp(task->group, other->group) == 0;
+        in_group += task->group[0] && !model_group_of(task) && strcmp(task->group, other->group) == 0;
         of_key += task->key[0] && strcmp(task->key, other->key) == 0;
     }
     if ((config->concurrency && in_queue >= config->concurrency) ||
@@ -282,7 +320,8 @@ enum { RATES = 3 };
 static void rates_of(const struct model_task *task, struct rated rated[RATES])
 {
     const struct queue_config *config = &task->queue->config;
-    const uint64_t rates[RATES] = {config->rate, task->group[0] ? config->group_rate : 0,
+    const uint64_t rates[RATES] = {config->rate,
+                                   task->group[0] && !model_group_of(task) ? config->group_rate : 0,
                                    task->key[0] ? config->key_rate : 0};
     const char *const names[RATES] = {"", task->group, task->key};
     for (int i = 0; i < RATES; i++)
@@ -344,6 +383,8 @@ static void hand_out(const struct apply *apply, const struct command *command, s
                  (number)task->token);
     if (queue->paused && !may_have_set(command))
         sim_fail("task %llu is handed out while its queue is paused", (number)task->id);
+    if (model_group_of(task) && model_group_of(task)->paused)
+        sim_fail("task %llu is dispatched while its group is paused", (number)task->id);
     if (queue->exact && !may_have_set(command)) judge_limits(task);
     if (steady) judge_group(apply, task);
     if (steady && rule_holds(apply, RULE_QUEUE_LIMITS) && !goes_on(apply, command, task))
@@ -558,6 +599,7 @@ void model_event(const struct apply *apply, const struct command *command, const
 {
     struct slice queue;
     uint64_t id = parse(event->path, &queue), state = event->kind->code;
+    follow_groups(command, event);
     if (!id) return;
     sim_trace("  %llu: task %llu %s (%s)", (number)apply->index, (number)id, event->kind->name,
               command->operation->name);

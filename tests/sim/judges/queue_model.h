@@ -23,6 +23,15 @@ struct model_queue {
     bool steady;             /* its limits have been these as long as any of its tasks was alive */
 };
 
+/* A task group that has had settings. `sim --tasks` checks its limits, and this model only its pause. */
+struct model_group {
+    struct model_group *next;
+    const struct model_queue *queue;
+    char name[MODEL_NAME];
+    bool paused;
+    bool is_limited; /* by its settings or by those of its queue */
+};
+
 struct model_task {
     struct model_task *next; /* all, newest first */
     uint64_t id;
@@ -70,6 +79,8 @@ struct model_task *model_find(uint64_t id);
 struct model_task *model_all(void);
 struct model_queue *model_queue(const char *name);
 struct model_queue *model_queues(void);
+/* Returns NULL if the task's group has never had settings. */
+const struct model_group *model_group_of(const struct model_task *task);
 bool model_live(const struct model_task *task);
 /* Whether the task or its claim has ended by the time of this entry, whether or not an event has reported it. */
 bool model_is_overdue(const struct apply *apply, const struct model_task *task);

@@ -2,6 +2,7 @@
 #include "tests/sim/tasks/dispatch.h"
 
 #include "base/memory.h"
+#include "base/min_max.h"
 
 /* --- limits --- */
 
@@ -22,16 +23,35 @@ static struct slice name_in(const struct known_task *task, enum scope scope)
     return (struct slice[]){task->queue->name, options->group, options->key}[scope];
 }
 
-static bool has_rate(const struct known_queue *queue, enum scope scope)
+static const struct known_group *group_of(const struct known_task *task)
 {
-    return (uint64_t[]){queue->config.rate, queue->config.group_rate, queue->config.key_rate}[scope];
+    return known_group(task->queue, name_in(task, OF_GROUP));
+}
+
+static uint64_t group_concurrency(const struct known_task *task)
+{
+    int64_t own = group_of(task)->concurrency;
+    return own < 0 ? task->queue->config.group_concurrency : (uint64_t)own;
+}
+
+/* Returns the entry that last changed the settings of the task's queue or group. */
+static uint64_t set_index(const struct known_task *task)
+{
+    return larger(task->queue->set_index, group_of(task)->set_index);
+}
+
+static bool has_rate(const struct known_task *task, enum scope scope)
+{
+    const struct queue_config *config = &task->queue->config;
+    int64_t own = group_of(task)->rate;
+    return (uint64_t[]){config->rate, own < 0 ? config->group_rate : (uint64_t)own, config->key_rate}[scope];
 }
 
 /* The clients set only rates of one task per period. This counts the dispatches after the given entry. */
 static bool has_used_rate(const struct known_task *task, enum scope scope, uint64_t after_index)
 {
     struct slice name = name_in(task, scope);
-    if (!name.size || !has_rate(task->queue, scope)) return false;
+    if (!name.size || !has_rate(task, scope)) return false;
     for (struct dispatch *dispatch = dispatches; dispatch; dispatch = dispatch->next)
         if (dispatch->queue == task->queue && slice_equal(dispatch->names[scope], name))
             return dispatch->index > after_index &&
@@ -43,7 +63,7 @@ static bool is_full(const struct known_task *task, enum scope scope)
 {
     const struct queue_config *config = &task->queue->config;
     uint64_t limit =
-        (uint64_t[]){config->concurrency, config->group_concurrency, config->key_concurrency}[scope];
+        (uint64_t[]){config->concurrency, group_concurrency(task), config->key_concurrency}[scope];
     uint64_t claimed = 0;
     struct slice name = name_in(task, scope);
     for (struct known_task *other = known.tasks; other; other = other->next)
@@ -58,10 +78,12 @@ static void check_limits(const struct known_task *task, uint64_t index)
     *dispatch = (struct dispatch){
         .next = dispatches, .queue = task->queue, .index = index, .at_ms = machine_now_ms()};
     PROMISE("pause_holds", !task->queue->paused, "task %llu is claimed in a paused queue", ID(task));
+    PROMISE("pause_holds", !group_of(task)->paused, "task %llu is claimed in a paused group", ID(task));
     for (enum scope scope = OF_QUEUE; scope < SCOPES; scope++) {
         PROMISE("concurrency", !is_full(task, scope), "task %llu exceeds the limit of its %s", ID(task),
                 scope_names[scope]);
-        PROMISE("rate", !has_used_rate(task, scope, task->queue->set_index),
+        PROMISE("rate",
+                !has_used_rate(task, scope, scope == OF_GROUP ? set_index(task) : task->queue->set_index),
                 "task %llu exceeds the rate of its %s", ID(task), scope_names[scope]);
         dispatch->names[scope] = name_in(task, scope);
     }
@@ -81,10 +103,10 @@ static void check_group_order(const struct known_task *task, const struct known_
 {
     const struct known_queue *queue = task->queue;
     bool blocks = queue->config.group_on_fail == GROUP_BLOCK;
-    if (queue->config.group_concurrency != 1 || may_be_overdue(older)) return;
-    if (task->claims && (blocks || task->token < queue->set_index)) return;
+    if (group_concurrency(task) != 1 || may_be_overdue(older)) return;
+    if (task->claims && (blocks || task->token < set_index(task))) return;
     if (older->original && has_former_worker()) return; /* A copy waits for its original's worker to stop. */
-    bool keeps_slot = blocks && awaits_retry(older) && older->token > queue->set_index;
+    bool keeps_slot = blocks && awaits_retry(older) && older->token > set_index(task);
     bool is_next = older->state == TASK_READY && !older->claims;
     PROMISE("group_order", !is_next && !keeps_slot, "task %llu passes task %llu", ID(task), ID(older));
 }
@@ -217,7 +239,7 @@ void dispatch_check_content(const struct known_task *task, const struct claimed_
 /* A task that has crashed workers may have to wait until it can be delivered alone. */
 static bool is_limited(const struct known_task *task)
 {
-    bool limited = task->losses;
+    bool limited = task->losses || group_of(task)->paused;
     for (enum scope scope = OF_QUEUE; scope < SCOPES; scope++)
         limited |= is_full(task, scope) || has_used_rate(task, scope, 0);
     for (struct known_task *other = known.tasks; other; other = other->next) {

@@ -183,7 +183,7 @@ static void follow_task(const struct event *event)
 {
     const struct task_event *data = event->data;
     uint64_t code = event->kind->code;
-    if (code == QUEUE_SET) return;
+    if (code == QUEUE_SET || code == QUEUE_GROUP_CHANGED) return;
     struct known_task *task = task_of(event);
     sim_trace("    # entry %llu: task %llu of %.*s: %s", (unsigned long long)entry.index, ID(task),
               SLICE_ARGS(task->queue->name), event->kind->name);
@@ -195,6 +195,9 @@ static void follow_task(const struct event *event)
         task->cancel_index = entry.index;
         task->needs_successor = true;
     }
+    bool cancels = code == QUEUE_TASK_CANCELLED || code == QUEUE_TASK_CANCEL_REQUESTED;
+    if (cancels && task->selected_index == entry.index && !task->cancel_index)
+        task->cancel_index = entry.index;
     if (code <= TASK_STATES) follow_state(task, code, data);
     if (is_unfinished(task) && !task->original) follow_shared_key(task);
     if (code == QUEUE_TASK_FORGOTTEN) follow_deletion(task);

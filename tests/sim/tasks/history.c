@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "coord/primitive/queue/contract/queue_bulk_fields.h"
+#include "coord/primitive/queue/contract/task_group_fields.h"
 #include "coord/txn/txn.h"
 #include "tests/sim/tasks/dispatch.h"
 #include "tests/sim/tasks/responses.h"
@@ -56,6 +57,7 @@ enum feature {
     NEW_SETTINGS,
     SCHEDULES,
     BACKLOG,
+    GROUP_SETTINGS,
     FEATURES
 };
 static bool enabled[FEATURES];
@@ -360,6 +362,34 @@ static void pause_or_resume(void)
         "queue=%s", queue);
 }
 
+static void set_group(void)
+{
+    struct line line = {""};
+    add(&line, "queue=%s", source_queue());
+    add(&line, " group=%s", ONE_OF("g", "g", "h"));
+    if (draw(2)) add(&line, " paused=%s", ONE_OF("true", "false"));
+    if (draw(2)) add(&line, " concurrency=%s", ONE_OF("0", "1", "2", "null"));
+    if (sometimes(RATES, 50)) add(&line, " rate=%s", ONE_OF("0", "1", "null"));
+    machine_ask("queue.patch_group", "%s", line.text);
+}
+
+/* Workers act between the requests. */
+static void cancel_group(void)
+{
+    struct line line = {""};
+    if (!enabled[GROUPS]) return;
+    add(&line, "queue=%s", source_queue());
+    add(&line, " group=%s", ONE_OF("g", "h"));
+    add(&line, " grace=%s", ONE_OF("0s", "5s", "30s"));
+    add(&line, " limit=%s", ONE_OF("1", "1000"));
+    const struct cancel_many_result *result = machine_ask("queue.cancel_many", "%s", line.text)->data;
+    while (result->more) {
+        uint64_t cursor = known_number(result->cursor);
+        if (draw(2)) finish();
+        result = machine_ask("queue.cancel_many", "%s cursor=%llu", line.text, (number)cursor)->data;
+    }
+}
+
 static void operate_schedule(void)
 {
     struct line line = {""};
@@ -407,6 +437,8 @@ static const struct step {
 
              {stop_worker, CRASHES, 10},
              {cancel, CANCELLATIONS, 20},
+             {cancel_group, CANCELLATIONS, 10},
+             {set_group, GROUP_SETTINGS, 35},
              {redrive, REDRIVES, 35},
              {purge, PURGES, 10},
              {pause_or_resume, PAUSES, 15},
@@ -432,6 +464,7 @@ static void begin(void)
     for (enum feature feature = ALWAYS; feature < FEATURES; feature++) enabled[feature] = draw(100) < percent;
     enabled[ALWAYS] = true;
     enabled[REDRIVES] |= draw(2);
+    enabled[GROUPS] |= enabled[GROUP_SETTINGS];
 
     if (enabled[DEAD_LETTER]) add(&fixed_settings, " dead_letter=" DEAD_LETTERS);
     if (sometimes(DEDUP_MODES, 40)) add(&fixed_settings, " dedup=waiting");
@@ -503,6 +536,10 @@ void history_run(void)
     if (known.schedules) machine_ask("schedule.pause", "schedule=s");
     for (struct known_queue *queue = known.queues; queue; queue = queue->next)
         machine_ask("queue.resume", "queue=%.*s", SLICE_ARGS(queue->name));
+    for (struct known_group *group = known.groups; group; group = group->next)
+        if (group->paused)
+            machine_ask("queue.patch_group", "queue=%.*s group=%.*s paused=false",
+                        SLICE_ARGS(group->queue->name), SLICE_ARGS(group->name));
     work_off(false);
     work_off(true);
     machine_check();

@@ -15,6 +15,16 @@ struct known_queue *known_queue(struct slice name)
     return known.queues = queue;
 }
 
+struct known_group *known_group(const struct known_queue *queue, struct slice name)
+{
+    for (struct known_group *group = known.groups; group; group = group->next)
+        if (group->queue == queue && slice_equal(group->name, name)) return group;
+    struct known_group *group = memory_new(sizeof *group);
+    *group = (struct known_group){
+        .next = known.groups, .queue = queue, .name = name, .concurrency = -1, .rate = -1};
+    return known.groups = group;
+}
+
 struct known_schedule *known_schedule(struct slice name)
 {
     for (struct known_schedule *schedule = known.schedules; schedule; schedule = schedule->next)

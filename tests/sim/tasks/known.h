@@ -19,6 +19,16 @@ struct known_queue {
     uint64_t set_index; /* The entry that last changed the settings. */
 };
 
+/* The settings of a task group. A limit of -1 is that of the queue. */
+struct known_group {
+    struct known_group *next;
+    const struct known_queue *queue;
+    struct slice name;
+    bool paused;
+    int64_t concurrency, rate;
+    uint64_t set_index; /* The entry that last changed them. */
+};
+
 struct known_schedule {
     struct known_schedule *next;
     struct slice name;
@@ -53,8 +63,10 @@ struct known_task {
     bool deleted, has_failed, was_claimed;
     bool shares_key;       /* A later step with the same key was accepted while the task was unfinished. */
     uint64_t cancel_index; /* The entry that accepted a cancellation. */
-    bool needs_successor;  /* Its schedule has cancelled it in the current entry. */
-    uint64_t token;        /* Of the latest claim. */
+    uint64_t
+        selected_index;   /* The last queue.cancel_many that covered it, although it may have been overdue. */
+    bool needs_successor; /* Its schedule has cancelled it in the current entry. */
+    uint64_t token;       /* Of the latest claim. */
     struct slice progress;
     /* These count from the request, or from the latest redrive. */
     uint64_t claims, failures, losses;
@@ -70,6 +82,7 @@ struct known_claim {
 /* Each list starts with its newest item. */
 extern struct known {
     struct known_queue *queues;
+    struct known_group *groups;
     struct known_schedule *schedules;
     struct known_request *requests;
     struct known_task *tasks;
@@ -78,6 +91,7 @@ extern struct known {
 
 /* These create the item on first use. */
 struct known_queue *known_queue(struct slice name);
+struct known_group *known_group(const struct known_queue *queue, struct slice name);
 struct known_schedule *known_schedule(struct slice name);
 struct known_task *known_task(uint64_t id, struct known_queue *queue);
 struct known_request *known_add_request(struct known_queue *queue, const struct task_options *options);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/primitive/queue/contract/task_group_fields.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/txn/txn.h"
 #include "tests/sim/tasks/dispatch.h"
@@ -95,6 +96,32 @@ static void follow_schedule(const struct schedule_config *config, uint64_t index
     schedule->overlap = config->overlap ? config->overlap : OVERLAP_SKIP;
 }
 
+static void follow_group(struct known_group *group, const struct task_group_args *args, uint64_t index)
+{
+    const struct known_group before = *group;
+    if (args->paused) group->paused = args->paused == 2;
+    if (args->given >> record_field(&task_group_patch_record, SLICE("concurrency"))->number & 1)
+        group->concurrency = args->default_concurrency ? -1 : (int64_t)args->concurrency;
+    if (args->given >> record_field(&task_group_patch_record, SLICE("rate"))->number & 1)
+        group->rate = args->default_rate ? -1 : (int64_t)args->rate;
+    if (group->concurrency != before.concurrency || group->rate != before.rate) group->set_index = index;
+}
+
+/* A request covers the IDs from its own cursor down to the one that it returns. */
+static void follow_cancellations(const struct known_queue *queue, const struct cancel_many_args *args,
+                                 const struct cancel_many_result *result, uint64_t index)
+{
+    uint64_t above = args->cursor.size ? known_number(args->cursor) : UINT64_MAX;
+    uint64_t lowest = result->more ? known_number(result->cursor) : 0;
+    for (struct known_task *task = known.tasks; task; task = task->next) {
+        if (task->queue != queue || !is_unfinished(task) || task->id >= above || task->id < lowest ||
+            !slice_equal(task->request->options.group, args->group))
+            continue;
+        task->selected_index = index;
+        if (!task->cancel_index && !may_be_overdue(task)) task->cancel_index = index;
+    }
+}
+
 static void follow_queue(const char *verb, const struct record *shape, const void *args,
                          const struct operation_result *result, uint64_t index)
 {
@@ -108,6 +135,10 @@ static void follow_queue(const char *verb, const struct record *shape, const voi
         queue->set_index = index;
     } else if (strcmp(verb, "pause") == 0 || strcmp(verb, "resume") == 0) {
         queue->paused = strcmp(verb, "pause") == 0;
+    } else if (strcmp(verb, "patch_group") == 0) {
+        follow_group(known_group(queue, view_text(shape, args, "group")), args, index);
+    } else if (strcmp(verb, "cancel_many") == 0) {
+        follow_cancellations(queue, args, result->data, index);
     } else if (strcmp(verb, "progress") == 0) {
         known_task(view_id(shape, args, "id"), NULL)->progress = view_text(shape, args, "progress");
     } else if (strcmp(verb, "cancel") == 0) {

@@ -24,6 +24,27 @@ static void check_counts(const struct known_queue *queue)
             "queue %.*s lists a wrong number of tasks", SLICE_ARGS(queue->name));
 }
 
+static void check_group(const struct known_queue *queue, const char *group)
+{
+    uint64_t counts[TASK_STATES + 1] = {0}, total = 0;
+    const struct answer *shown =
+        machine_ask("queue.get_group", "queue=%.*s group=%s", SLICE_ARGS(queue->name), group);
+    for (struct known_task *task = known.tasks; task; task = task->next)
+        counts[task->state] +=
+            task->queue == queue && !task->deleted && slice_is(task->request->options.group, group);
+    for (size_t state = 1; state <= TASK_STATES; state++) {
+        const char *name = task_state_choices[state - 1];
+        PROMISE("counts_agree", view_number(shown->shape, shown->data, name) == counts[state],
+                "group %s of queue %.*s has a wrong count of %s tasks", group, SLICE_ARGS(queue->name), name);
+        total += counts[state];
+    }
+    shown = machine_ask("queue.list_tasks", "queue=%.*s group=%s limit=1000", SLICE_ARGS(queue->name), group);
+    PROMISE("counts_agree",
+            view_list(shown->shape, shown->data, "tasks").count == total ||
+                view_text(shown->shape, shown->data, "cursor").size,
+            "group %s of queue %.*s lists a wrong number of tasks", group, SLICE_ARGS(queue->name));
+}
+
 static bool holds_key(const struct known_task *task)
 {
     return is_unfinished(task) && !task->original && !task->cancel_index && !task->shares_key &&
@@ -50,7 +71,11 @@ static void check_task(const struct known_task *task)
 
 void settled_check(void)
 {
-    for (struct known_queue *queue = known.queues; queue; queue = queue->next) check_counts(queue);
+    for (struct known_queue *queue = known.queues; queue; queue = queue->next) {
+        check_counts(queue);
+        check_group(queue, "g");
+        check_group(queue, "h");
+    }
     for (struct known_task *task = known.tasks; task; task = task->next) check_task(task);
 }
 

@@ -236,6 +236,19 @@ static void a_queue_that_holds_its_tasks_back_needs_no_worker(void **state)
     assert_string_equal(diagnose(), "degraded queue_stalled:/queues/q");
 }
 
+static void a_paused_group_is_reported_but_is_no_stall(void **state)
+{
+    (void)state;
+    DO("queue.enqueue", "{\"queue\":\"q\",\"group\":\"a\"}");
+    DO("queue.patch_group", "{\"queue\":\"q\",\"group\":\"a\",\"paused\":true}");
+    assert_string_equal(diagnose(), "healthy");
+    world->time_ms += 600000;
+    DO("queue.enqueue", "{\"queue\":\"q\",\"group\":\"b\"}");
+    assert_string_equal(diagnose(), "healthy group_paused:/queues/q");
+    world->time_ms += 600000;
+    assert_string_equal(diagnose(), "degraded queue_stalled:/queues/q group_paused:/queues/q");
+}
+
 static void a_past_dead_letter_does_not_hide_a_stall(void **state)
 {
     (void)state;
@@ -372,6 +385,7 @@ int main(void)
                                        TEST(a_schedule_that_keeps_skipping_or_dying_is_reported),
                                        TEST(a_worker_that_polls_is_not_missing),
                                        TEST(a_queue_that_holds_its_tasks_back_needs_no_worker),
+                                       TEST(a_paused_group_is_reported_but_is_no_stall),
                                        TEST(a_past_dead_letter_does_not_hide_a_stall),
                                        TEST(a_backlog_has_a_cause_without_the_data_of_tasks),
                                        TEST(a_pass_covers_all_queues_in_bounded_steps)};

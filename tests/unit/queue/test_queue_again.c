@@ -1,6 +1,7 @@
 // links: api lib support
 /* Tasks that are tried again before their time, that are replaced, and that a worker leaves behind. */
 #include "coord/level.h"
+#include "tests/support/level_jump.h"
 #include "tests/unit/queue/queue_finish_test.h"
 
 enum { MINUTE_MS = 60000, RETRY_MS = 10 * MINUTE_MS, HOUR_MS = 60 * MINUTE_MS };
@@ -142,7 +143,7 @@ static void a_replaced_task_tells_so(void **state)
 {
     struct coord_world *world = *state;
     for (uint64_t level = 3; level <= LEVEL_NEWEST; level++) {
-        level_begin(world->rows, level);
+        level_jump(world->rows, level, world->index);
         DO("queue.enqueue", "{" Q ",'key':'k','delay':'1m'}");
         replace(world, ",'payload':2,'delay':'1h'");
         struct event *event = events_next(world->rows, &world->arena, world->index - 1);

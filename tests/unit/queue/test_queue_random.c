@@ -11,6 +11,7 @@
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/grant/wait.h"
+#include "tests/support/level_jump.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/queue/task_states.h"
@@ -579,7 +580,7 @@ static void live(uint64_t seed)
         act("queue.put", &json);
     }
     for (int i = 0; i < STEPS; i++) {
-        if (i == rises) level_begin(life.world->rows, LEVEL_NEWEST);
+        if (i == rises) level_jump(life.world->rows, LEVEL_NEWEST, life.world->index);
         step();
     }
     end_it();

@@ -98,6 +98,10 @@ void queue_patch_group(struct apply *apply, const void *arguments)
     const struct task_group_args *args = arguments;
     struct queue queue;
     struct slice excess;
+    if (!args->group.size) { /* A partial update requires only its first field. */
+        apply_invalid(apply, SLICE("group is missing; name the task group"));
+        return;
+    }
     if (!queue_require(&queue, apply, args->queue) || queue_rejects_while_deleting(&queue)) return;
     const struct task_group before = task_group_get(&queue, args->group), group = patched(before, args);
     if (!settings_equal(&before, &group)) {

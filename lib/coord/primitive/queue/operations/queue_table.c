@@ -591,7 +591,7 @@ static const struct operation operations[] = {
          "Settings that the request omits keep their values. They also apply to later tasks, and stay until "
          "they are reset or the queue is deleted. A paused group still accepts tasks, and workers can finish "
          "the tasks that they hold.",
-     .outcomes = "ok queue_not_found queue_not_empty storage_quota"},
+     .outcomes = "ok queue_not_found senseless queue_not_empty storage_quota"},
     {.code = 167,
      .name = "queue.cancel_many",
      .may = MAY_USE,

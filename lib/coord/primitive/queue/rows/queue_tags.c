@@ -67,6 +67,15 @@ struct slice task_path(struct apply *apply, const struct task *task)
     return text_of(apply, SLICE("/queues/"), task->queue, SLICE("/tasks/"), task->id);
 }
 
+struct slice task_path_parse(struct slice path, struct slice *id)
+{
+    size_t digits = 0;
+    path = slice_skip(path, strlen("/queues/"));
+    while (path.data[path.size - digits - 1] != '/') digits++;
+    *id = slice_skip(path, path.size - digits);
+    return slice_of(path.data, path.size - digits - strlen("/tasks/"));
+}
+
 struct slice task_group_path(struct arena *arena, struct slice queue, struct slice group)
 {
     return arena_printf(arena, "/queues/%.*s/groups/%.*s", SLICE_ARGS(queue), SLICE_ARGS(group));

@@ -69,17 +69,12 @@ void task_group_emit(struct queue *queue, struct slice name)
 
 void queue_event_read(struct rows *rows, struct arena *arena, struct event *event)
 {
-    const struct slice parent = SLICE("/queues/"), between = SLICE("/tasks/");
     (void)rows;
     event->shape = event->kind->shape ? event->kind->shape : event->kind->kept;
     if (!event->kind->shape) return; /* It concerns no task. */
     struct task_event *told = arena_alloc(arena, sizeof *told);
     *told = *(const struct task_event *)event->data;
-    struct slice path = slice_skip(event->path, parent.size);
-    size_t digits = 0;
-    while (path.data[path.size - digits - 1] != '/') digits++;
-    told->id = slice_skip(path, path.size - digits);
-    told->queue = slice_of(path.data, path.size - digits - between.size);
+    told->queue = task_path_parse(event->path, &told->id);
     if (event->kind->code <= TASK_STATES) told->state = event->kind->code;
     event->data = told;
 }
