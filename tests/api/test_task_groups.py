@@ -48,7 +48,7 @@ def test_a_wait_ends_when_the_group_has_finished(node: Node, client: Client, q: 
             task = call(client, "POST", f"{q}/claim?ttl=10m")["tasks"][0]
             call(client, "POST", f"{q}/tasks/{task['id']}/complete?token={task['token']}")
 
-    assert client.request("GET", f"{q}/groups/a?wait=1ms")[0] == 304
+    assert client.request("GET", f"{q}/groups/a?wait=1ms")[0] == 412
     status, group = poll(node, f"{q}/groups/a?wait=10m", work)
     assert (status, group["done"], group["length"]) == (200, 2, 0)
 

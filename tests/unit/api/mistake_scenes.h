@@ -98,6 +98,13 @@ static const struct scene scenes[] = {
     {"queue.enqueue queue.enqueue_many", TASK("'payload':1") TASK("'priority':7"), "", CLAIM_ALL},
     {"queue.delete queue.claim queue.claim_any", "queue.put 'queue':'x','retain_max':5;", "", "+5s"},
     {"queue.get", "queue.put 'queue':'x','retain_max':5;", "", ""},
+    {"queue.list_tasks", "+4000d;" TASK("'payload':1"), "", ""},
+    {"queue.list_groups queue.cancel_many", TASK("'group':'x'") TASK("'group':'x'") TASK("'group':'y'") CLAIM,
+     "", "queue.list_tasks 'queue':'x';+5s;+1m"},
+    {"queue.patch_group", TASK("'group':'x'") TASK("'group':'x'"), "'group':'x'", CLAIM_ALL},
+    {"queue.patch_group",
+     "queue.put 'queue':'x','group_concurrency':0;" TASK("'group':'x'") TASK("'group':'x'"), "'group':'x'",
+     CLAIM_ALL},
     {"queue.claim_any",
      TASK("'payload':1") TASK("'payload':1") "queue.enqueue 'queue':'y';queue.claim_any 'queues':['x','y'];",
      "'queues':['x','y']", ""},
@@ -185,7 +192,7 @@ static const char *const parsed_only = "group.pick group.owners group.report gro
 /* Zero is the same as an omission here, and both mean none. Fields whose description explains 0 need no entry. */
 static const char *const zero_means_none =
     "wait delay cooldown jitter older_than not_before start end since priority load inflight ok failed slow "
-    "breaker.report:token "
+    "breaker.report:token enqueued_after "
     "group.leader_ack:token "
     "znode.import_begin:bytes permissions czxid mzxid pzxid ctime_ms mtime_ms version aversion sequence "
     "offset zxid";

@@ -555,9 +555,9 @@ static const struct operation operations[] = {
      .settled = queue_group_has_finished,
      .plain = "scheduled blocked ready claimed done dead",
      .about = "Returns the task counts and settings of a task group.",
-     .description = "With `wait` and without `since`, the response is delayed until the group has no "
-                    "scheduled, blocked, "
-                    "ready or claimed task. All counts of an unknown group are 0.",
+     .description = "With `wait` and without `since`, the response arrives when the group has no scheduled, "
+                    "blocked, ready or claimed task, or is 412 `precondition_failed` if the wait times out. "
+                    "All counts of an unknown group are 0.",
      .outcomes = "ok queue_not_found"},
     {.code = 165,
      .name = "queue.list_groups",
@@ -573,6 +573,7 @@ static const struct operation operations[] = {
      .apply = queue_list_groups,
      .about = "Lists the task groups of a queue that have tasks or settings.",
      .outcomes = "ok queue_not_found"},
+    /* It lacks OPERATION_GROWS, because the backlog of a paused group may be what fills the disk. */
     {.code = 166,
      .name = "queue.patch_group",
      .may = MAY_MANAGE,
@@ -580,7 +581,6 @@ static const struct operation operations[] = {
      .method = "PATCH",
      .path = "/v1/queues/{queue}/groups/{group}",
      .kind = OPERATION_COMMAND,
-     .flags = OPERATION_GROWS,
      .level = QUEUE_GROUPS_LEVEL,
      .effect = EFFECT_NEUTRAL,
      .args = &task_group_patch_record,
