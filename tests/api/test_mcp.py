@@ -47,7 +47,7 @@ def test_the_list_is_small_and_describes_everything(node):
     _, headers, response = rpc(node, "tools/list")
     assert int(headers["Content-Length"]) < 20000
     listed = tools(node)
-    assert len(listed) == 22
+    assert len(listed) == 23
     for each in listed.values():
         schema = each["inputSchema"]
         assert each["description"] and all(argument["description"] for argument in schema["properties"].values())

@@ -150,7 +150,8 @@ def test_no_read_shows_a_token_but_the_holder_can_check_its_grant(node, name):
     tool(node, "kv_put", key=name, value="1")
     node.request("PUT", f"/v1/groups/{name}/members/m?ttl=1h")
     reads = {"lock_get": {"name": name}, "queue_get_task": {"queue": name, "id": task}, "queue_get": {"queue": name},
-             "group_members": {"group": name}, "kv_get": {"key": name}, "idempotency_key_create": {}}
+             "group_members": {"group": name}, "kv_get": {"key": name}, "idempotency_key_create": {},
+             "queue_get_group": {"queue": name, "group": "g"}}
     reads |= {each: {"prefix": name} for each in ("lock_list", "queue_list", "kv_list")}
     assert set(reads) == {each for each, listed in tools(node).items() if listed["annotations"].get("readOnlyHint")}
     results = {each: tool(node, each, **arguments) for each, arguments in reads.items()}

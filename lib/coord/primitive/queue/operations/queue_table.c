@@ -571,6 +571,7 @@ static const struct operation operations[] = {
      .args = &task_group_list_args_record,
      .result = &task_group_list_record,
      .apply = queue_list_groups,
+     .plain = "groups: group scheduled blocked ready claimed done dead paused",
      .about = "Lists the task groups of a queue that have tasks or settings.",
      .outcomes = "ok queue_not_found"},
     /* It lacks OPERATION_GROWS, because the backlog of a paused group may be what fills the disk. */
