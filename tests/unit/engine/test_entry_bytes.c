@@ -424,12 +424,15 @@ static void a_list_of_tasks_with_large_rows_ends_its_page_early(void **state)
 {
     (void)state;
     enum { CLAIMED = 9000 };
+    level_begin(world->rows, 10);
+    run("queue.put", "{\"queue\":\"q\",\"group_concurrency\":0}");
     for (unsigned i = 1; i <= CLAIMED; i++) {
-        run("queue.enqueue", "{\"queue\":\"q\"}");
+        run("queue.enqueue", "{\"queue\":\"q\",\"group\":\"g\"}");
         run("queue.claim", "{\"queue\":\"q\"}");
         run("queue.progress", "{\"queue\":\"q\",\"id\":\"%u\",\"token\":%llu,\"progress\":\"%.*s\"}", i,
             (unsigned long long)world->index, 4000, filler);
     }
+    run("cluster.raise", "{\"level\":11}"); /* A filter by group scans until the tasks are indexed. */
     const char *const orders[] = {"\"state\":\"claimed\"", "\"order\":\"newest\"", "\"order\":\"oldest\""};
     for (size_t i = 0; i < sizeof orders / sizeof *orders; i++) {
         run("queue.list_tasks", "{\"queue\":\"q\",\"group\":\"none\",%s}", orders[i]);
@@ -437,6 +440,13 @@ static void a_list_of_tasks_with_large_rows_ends_its_page_early(void **state)
     }
     run("queue.purge", "{\"queue\":\"q\",\"state\":\"claimed\",\"group\":\"none\"}");
     SAYS("\"more\":true");
+    run("queue.cancel_many", "{\"queue\":\"q\",\"group\":\"none\"}");
+    SAYS("\"more\":true");
+    while (coord_has_deferred(world->rows)) run("pulse", "{}");
+    for (size_t i = 0; i < sizeof orders / sizeof *orders; i++) {
+        run("queue.list_tasks", "{\"queue\":\"q\",\"group\":\"g\",\"error\":\"none\",%s}", orders[i]);
+        SAYS("\"cursor\":\"");
+    }
 }
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, coord_world_tear_down)
