@@ -29,7 +29,8 @@ def call(client: Client, method: str, path: str, body: Any = None) -> Any:
 def poll(node: Node, path: str, change: Callable[[], object]) -> tuple[int, Any]:
     """Makes the change while the request waits."""
     def waiting() -> str:
-        return next(line for line in node.request("GET", "/metrics")[2].splitlines() if line.startswith("coordd_http_requests_waiting "))
+        lines: list[str] = node.request("GET", "/metrics")[2].splitlines()
+        return next(line for line in lines if line.startswith("coordd_http_requests_waiting "))
 
     until(lambda: waiting().endswith(" 0"), "no request waits")
     with closing(node.client()) as waiter:
@@ -41,7 +42,7 @@ def poll(node: Node, path: str, change: Callable[[], object]) -> tuple[int, Any]
 
 
 def test_a_wait_ends_when_the_group_has_finished(node: Node, client: Client, q: str) -> None:
-    call(client, "POST", f"{q}/tasks", [{"payload": 1, "group": "a"}, {"payload": 2, "group": "a"}, {"payload": 3, "group": "b", "delay": "1h"}])
+    call(client, "POST", f"{q}/tasks", [{"payload": 1, "group": "a"}] * 2 + [{"payload": 2, "group": "b", "delay": "1h"}])
 
     def work() -> None:
         for _ in range(2):
@@ -90,8 +91,9 @@ def test_null_restores_a_limit_and_a_watch_reports_it(node: Node, client: Client
 
 
 @pytest.mark.parametrize(("method", "path", "body"), [
-    ("POST", "/cancel", {}), ("POST", "/cancel", {"group": ""}), ("POST", "/cancel", {"group": None}), ("POST", "/cancel?group=", None),
-    ("POST", "/cancel", {"group": "a", "cursor": "x"}), ("PATCH", "/groups/", {"paused": True}), ("PATCH", "/groups/" + "a" * 129, {"paused": True}),
+    ("POST", "/cancel", {}), ("POST", "/cancel", {"group": ""}), ("POST", "/cancel", {"group": None}),
+    ("POST", "/cancel?group=", None), ("POST", "/cancel", {"group": "a", "cursor": "x"}),
+    ("PATCH", "/groups/", {"paused": True}), ("PATCH", "/groups/" + "a" * 129, {"paused": True}),
     ("GET", "/tasks?enqueued_after=yesterday", None), ("GET", "/tasks?enqueued_before=0", None),
     ("GET", "/tasks?enqueued_after=2031-01-01T00:00:00Z&enqueued_before=2030-01-01T00:00:00Z", None)])
 def test_bad_input_changes_nothing(client: Client, q: str, method: str, path: str, body: Any) -> None:
@@ -103,7 +105,8 @@ def test_bad_input_changes_nothing(client: Client, q: str, method: str, path: st
 
 def test_a_transaction_must_name_the_group(client: Client, q: str) -> None:
     call(client, "PUT", q)
-    status, _, answer = client.request("POST", "/v1/txn", {"then": [{"op": "queue.patch_group", "queue": q.split("/")[-1], "paused": True}]})
+    patch = {"op": "queue.patch_group", "queue": q.split("/")[-1], "paused": True}
+    status, _, answer = client.request("POST", "/v1/txn", {"then": [patch]})
     assert 400 <= status < 500 and "group is missing" in str(answer)
 
 

@@ -48,7 +48,8 @@ def cancel_group(player: Player, size: int) -> int:
     pages: list[dict[str, Any]] = []
 
     def cancel_page() -> None:
-        player.client.send("POST", "/v1/queues/q/cancel", {"group": "import"} | ({"cursor": pages[-1]["cursor"]} if pages else {}))
+        cursor = {"cursor": pages[-1]["cursor"]} if pages else {}
+        player.client.send("POST", "/v1/queues/q/cancel", {"group": "import"} | cursor)
         player.node.await_response(player.client.connection)
         pages.append(json.loads(player.client.connection.getresponse().read()))
 
@@ -71,7 +72,8 @@ def costs_with(size: int, cancelled: int, directory: Path) -> dict[str, int]:
         node.begin(access_control=False)
         with closing(Player(node, size, operations)) as player:
             for first in range(0, size, BATCH):
-                enqueue(player, [{"payload": 1, "group": f"g{i // GROUP_SIZE:06}", "key": f"k{i}"} for i in range(first, first + BATCH)])
+                numbers = range(first, first + BATCH)
+                enqueue(player, [{"payload": 1, "group": f"g{i // GROUP_SIZE:06}", "key": f"k{i}"} for i in numbers])
             node.pass_time(1000)
             enqueue(player, [{"payload": 1}])
             node.settle()
