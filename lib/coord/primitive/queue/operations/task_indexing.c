@@ -79,9 +79,9 @@ static uint64_t check_group(struct queue *queue, struct slice name, struct queue
     const struct task_group group = task_group_get(queue, name);
     struct key paused = task_groups_key(queue->name, true);
     uint64_t tasks = 0;
-    for (uint8_t state = 1; state <= TASK_STATES; state++) {
+    for (size_t state = 1; state <= TASK_STATES; state++) {
         struct key entries = lookup_key(LOOKUP_STATE, queue->name, name);
-        key_byte(&entries, state);
+        key_byte(&entries, (uint8_t)state);
         CHECK(group.counts[state] == count_entries(queue->apply->rows, entries));
         tasks += group.counts[state];
     }
