@@ -156,6 +156,8 @@ static void check_dependencies(const struct known_task *task)
     for (size_t i = 0; i < request->after_count; i++) {
         const struct known_task *parent = request->after[i];
         if (request->forced && parent->deleted) continue;
+        /* A forced redrive and a replacement of a completed dependency do not block its dependents again. */
+        if (parent->copy_succeeded && request->number < parent->request->number) continue;
         bool may_fail = request->options.on_dep_fail == DEP_FAIL_RUN;
         PROMISE("dependency_runs_first", has_succeeded(parent) || (may_fail && parent->has_failed),
                 "task %llu runs although task %llu is %s", ID(task), ID(parent),

@@ -61,6 +61,7 @@ struct known_task {
     struct known_schedule *schedule;
     struct known_task *original, *copy; /* They link a dead task and its dead-letter copy. */
     bool deleted, has_failed, was_claimed;
+    bool copy_succeeded;
     bool shares_key;       /* A later step with the same key was accepted while the task was unfinished. */
     uint64_t cancel_index; /* The entry that accepted a cancellation. */
     uint64_t

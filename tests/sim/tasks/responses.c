@@ -118,7 +118,9 @@ static void follow_cancellations(const struct known_queue *queue, const struct c
             !slice_equal(task->request->options.group, args->group))
             continue;
         task->selected_index = index;
-        if (!task->cancel_index && !may_be_overdue(task)) task->cancel_index = index;
+        const struct task_options *options = &task->request->options;
+        bool may_have_ended = is_past_deadline(task->request) || options->ttl_ms || options->timeout_ms;
+        if (!task->cancel_index && !may_have_ended) task->cancel_index = index;
     }
 }
 
