@@ -187,6 +187,7 @@ static bool enter(struct queue *queue, struct task *task, enum lane_kind kind)
     struct slice name = kind == LANE_GROUP ? task->group : task->key;
     bool holds = kind == LANE_GROUP ? task->holds_group : task->holds_key;
     uint64_t at_ms;
+    if (!name.size) return true;
     bool is_free = !holds && (!limited(queue, kind, name) || is_limited_later(queue, task));
     if (is_free && !is_blocked(queue, kind, name)) return true;
     struct lane_hand lane = take(queue, kind, name);

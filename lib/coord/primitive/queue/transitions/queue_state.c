@@ -116,7 +116,7 @@ void task_begin(struct queue *queue, struct task *task, const struct task_body *
     task->is_plain = rule_holds(queue->apply, RULE_PAYLOAD_IN_TASK_ROW); /* If the body allows it. */
     task_put_body(queue->apply, task, body);
     task_usage_set_body(queue, task, body);
-    lookup_add(queue, task);
+    if (task->group.size || task->key.size) lookup_add(queue, task);
     queue->row.enqueued++;
     queue_now(queue)->enqueued++;
     if (state == TASK_READY) state = task_start_in_order(queue, task);

@@ -43,7 +43,7 @@ void task_forget(struct queue *queue, struct task *task)
     if (task->parents) parents_let_all_go(queue->apply, task);
     if (task->key_order) key_history_leave(queue->apply, task);
     leave_index(queue, task);
-    lookup_remove(queue, task);
+    if (task->group.size || task->key.size) lookup_remove(queue, task);
     queue->row.counts[task->state]--;
     queue->changed = true;
     task_usage_remove(queue, task);
