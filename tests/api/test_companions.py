@@ -22,7 +22,6 @@ def rejected(response: Any) -> str:
     ("queues", {}, {"group_order": "oldest"}, "turns", {"group_concurrency": 0}),
     ("groups", {}, {"phi": 60}, 80, {"detector": "phi"}),
     ("groups", {}, {"eject_max": 50}, 30, {"eject": 50}),
-    ("groups", {}, {"rebalance": "0s"}, "10s", {"shards": 2}),
     ("groups", {"guard": 0}, {"guard_min": 5}, 3, {"guard": 10})])
 def test_a_setting_needs_its_companion(client: Any, name: str, kind: str, base: dict, setting: dict, default: object,
                                        companion: dict) -> None:
@@ -91,3 +90,8 @@ def test_a_computed_list_of_dependencies_may_be_empty(client: Any, name: str) ->
     """Go's library omits a nil slice."""
     for task in {"after": [], "on_dep_fail": "run"}, {"on_dep_fail": "run"}:
         assert client.request("POST", f"/v1/queues/{name}/tasks", task)[0] == 201
+
+
+def test_the_pace_of_shard_moves_may_be_set_before_the_shards(client: Any, name: str) -> None:
+    assert client.request("PUT", f"/v1/groups/{name}?rebalance=0s&move_limit=1")[0] == 201
+    assert client.request("PATCH", f"/v1/groups/{name}?shards=2")[0] == 200

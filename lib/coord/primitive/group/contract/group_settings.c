@@ -64,9 +64,9 @@ static const char *const detector_choices[] = {"fixed", "phi", NULL};
     X(20, UINT, shards, "shards", 0, GROUP_SHARDS_MAX, 0,                                                    \
       "Number of shards to distribute among the members. 0 disables sharding.")                              \
     X(21, DURATION, rebalance_ms, "rebalance", 0, DAY, 10ULL * SECOND,                                       \
-      "Delay between a change of members and the resulting shard moves.", .needs = "shards")                 \
+      "Delay between a change of members and the resulting shard moves.")                                    \
     X(22, UINT, move_limit, "move_limit", 1, GROUP_SHARDS_MAX, 64,                                           \
-      "Maximum number of shards that move at the same time.", .needs = "shards")                             \
+      "Maximum number of shards that move at the same time.")                                                \
     X(23, UINT, max_members, "max_members", 1, 1000000, 100000,                                              \
       "Maximum number of alive and suspect members. Further joins are rejected. To stay within this "        \
       "number, coordd also deletes the oldest failed or departed members early.")
