@@ -52,6 +52,8 @@ enum operation_flag {
     OPERATION_KEY_RANGE = 65536,
     /* No log entry or frame carries it, so the members of a cluster need not agree on it (level_tables). */
     OPERATION_LOCAL = 131072,
+    OPERATION_ADDS_TASKS = 1 << 24,     /* It may not use the disk space that is reserved for results. */
+    OPERATION_COMPLETES_TASK = 1 << 25, /* Its transaction may use that space for the task's successors. */
     OPERATION_FAILS_TXN =
         512, /* A query whose failure rolls back its transaction, as that of a command does. */
 };

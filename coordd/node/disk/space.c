@@ -38,24 +38,22 @@ static bool is_client_request(const struct operation *operation, const void *arg
            (first && is_client_request(first->operation, first->args));
 }
 
-/* The actions of on_expire do not count, because they are part of a grant. */
-static bool has_operation(const struct operation *operation, const void *args, const char *name)
+/* Like has_flag, but the actions of on_expire do not count, because they are part of a grant. */
+static bool has_flag_now(const struct operation *operation, const void *args, enum operation_flag flag)
 {
     const struct operation_item *part;
-    if (strcmp(operation->name, name) == 0) return true;
+    if (operation->flags & flag) return true;
     if (record_field(operation->args, SLICE("on_expire"))) return false;
     for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
-        if (has_operation(part->operation, part->args, name)) return true;
+        if (has_flag_now(part->operation, part->args, flag)) return true;
     return false;
 }
 
 /* A transaction that completes a task may use the reserve for the task's successors. */
 static bool adds_work(const struct operation *operation, const void *args)
 {
-    return (has_operation(operation, args, "queue.enqueue") ||
-            has_operation(operation, args, "queue.enqueue_many") ||
-            has_operation(operation, args, "schedule.run")) &&
-           !has_operation(operation, args, "queue.complete");
+    return has_flag_now(operation, args, OPERATION_ADDS_TASKS) &&
+           !has_flag_now(operation, args, OPERATION_COMPLETES_TASK);
 }
 
 /* A `queue.next` without a claim only reports tasks. */
