@@ -14,7 +14,7 @@ static void encode_field(const struct record *record, const struct field *field,
     record_encode(&(struct record){record->name, record->size, field, 1}, data, out);
 }
 
-/* The encoding omits a field that has its default. */
+/* The encoding omits a field that has its default. Unlike in needs_is_default, a first choice such as state=alive is set. */
 static bool is_set(const struct record *record, const struct field *field, const void *data)
 {
     struct buffer encoded = {0};

@@ -353,6 +353,20 @@ def test_a_filtered_list_waits_until_it_differs(node, client, base):
         assert [each["id"] for each in read_answer(polling.connection)[2]["members"]] == ["a", "e"]
 
 
+@pytest.mark.parametrize("path, field, other, match", [
+    ("locks?prefix={0}&owner=me", "locks", "POST locks/{0}a/acquire?ttl=1h&owner=you", "POST locks/{0}b/acquire?ttl=1h&owner=me"),
+    ("groups/{0}/members?tag=rare", "members", "PUT groups/{0}/members/a?tags=usual", "PUT groups/{0}/members/b?tags=rare"),
+    ("queues/{0}/tasks?key=rare", "tasks", "POST queues/{0}/tasks?key=usual", "POST queues/{0}/tasks?key=rare")])
+def test_a_filtered_poll_ignores_what_its_filter_excludes(node, client, base, path, field, other, match):
+    client.request("PUT", f"/v1/groups/{base}?ttl=1h")
+    client.request("PUT", f"/v1/queues/{base}")
+    with filtered_poll(node, client, "/v1/" + path.format(base))[0] as polling:
+        for request in other, match:
+            method, target = request.format(base).split()
+            assert client.request(method, "/v1/" + target)[0] < 300
+        assert len(read_answer(polling.connection)[2][field]) == 1
+
+
 @pytest.mark.parametrize("query", ["keys_only=true&limit=1", "limit=1"])
 def test_a_first_page_returns_after_a_change_of_a_later_page(node, client, base, query):
     put(client, f"{base}/a")
