@@ -9,6 +9,7 @@
 #include "coord/legacy/details.h"
 #include "coord/codec/number_text.h"
 #include "coord/journal/journal_rows.h"
+#include "coord/thresholds.h"
 #include "coord/wall_time.h"
 #include "coord/watch/watch.h"
 
@@ -198,7 +199,8 @@ static const struct field journal_fields[] = {
     FIELD(1, LIST, journal, events, "events", .record = &journal_entry_record,
           .about = "The events, newest first."),
     FIELD(2, TEXT, journal, cursor, "cursor", .flags = FIELD_NULL,
-          .about = "The cursor for the next page, or null on the last page."),
+          .about = "The cursor for the next page, or null on the last page. With a filter, even an empty "
+                   "page can have one."),
     FIELD(3, UINT, journal, revision, "revision", .about = "The revision of the state that was read."),
 };
 static const struct record journal_record = RECORD("journal", journal, journal_fields);
@@ -206,11 +208,15 @@ static const struct record journal_record = RECORD("journal", journal, journal_f
 /* Merges the histories, newest entry first. */
 struct reader {
     uint64_t next[HISTORY_COUNT]; /* the number of the next entry of each history, or 0 at its end */
+    uint64_t last;                /* the number of the entry that was inspected last */
+    uint64_t allowance;           /* how many more entries the page may inspect */
+    bool is_cut_short;            /* The allowance has ended before the entries. */
 };
 
 static struct reader reader_before(struct apply *apply, const struct list_args *args, uint64_t number)
 {
-    struct reader reader = {0};
+    /* A log entry does what it did in its release. Its transaction pays for a whole page (budget.h). */
+    struct reader reader = {.allowance = apply->is_entry ? UINT64_MAX : thresholds.page_names};
     for (enum journal_history history = 0; history < HISTORY_COUNT; history++)
         if (history == HISTORY_RING || !args->kind || args->kind == JOURNAL_ACTION)
             reader.next[history] = journal_number_before(apply->rows, history, number);
@@ -224,7 +230,7 @@ static bool is_within(struct slice path, struct slice root)
            (path.size == root.size || path.data[root.size] == '/' || root.data[root.size - 1] == '/');
 }
 
-/* Loads the next entry that the request selects and returns its number, or 0 if there is none. */
+/* Loads the next entry that the request selects and returns its number, or 0 if the page has no more. */
 static uint64_t read_older(struct apply *apply, const struct list_args *args, struct reader *reader,
                            struct journal_entry *entry)
 {
@@ -234,7 +240,9 @@ static uint64_t read_older(struct apply *apply, const struct list_args *args, st
         for (enum journal_history history = 1; history < HISTORY_COUNT; history++)
             if (reader->next[history] > reader->next[newest]) newest = history;
         uint64_t number = reader->next[newest];
-        if (!number) return 0;
+        reader->is_cut_short = number && !reader->allowance--;
+        if (!number || reader->is_cut_short) return 0;
+        reader->last = number;
         reader->next[newest] = journal_number_before(apply->rows, newest, number);
         journal_peek(apply->rows, newest, number, entry);
         bool too_old = args->since_time_ms && entry->time_ms + ahead_ms <= args->since_time_ms;
@@ -284,7 +292,10 @@ static void list(struct apply *apply, const void *arguments)
         events[journal->events.count++] = next;
         last = number;
     }
-    bool changed = journal->events.count || (!args->since && !args->since_time_ms) || args->cursor.size;
+    if (reader.is_cut_short)
+        journal->cursor = arena_printf(apply->arena, "%llu", (unsigned long long)reader.last);
+    bool changed = journal->events.count || (!args->since && !args->since_time_ms) || args->cursor.size ||
+                   journal->cursor.size;
     apply_answer(apply, changed ? OUTCOME_OK : OUTCOME_UNCHANGED, &journal_record, journal);
 }
 

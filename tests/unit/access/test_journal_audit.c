@@ -2,6 +2,7 @@
 /* The audit trail records the arguments of actions, and one client cannot displace the entries of others. */
 #include "coord/access/access.h"
 #include "coord/journal/journal_rows.h"
+#include "coord/thresholds.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"
 
@@ -118,6 +119,18 @@ static void pages_merge_the_histories_and_end_after_large_entries(void **state)
     assert_true(coord_world_says(world, "first") && coord_world_says(world, "\"cursor\":null"));
 }
 
+static void a_page_inspects_a_bounded_number_of_entries(void **state)
+{
+    struct coord_world *world = *state;
+    store(world, action("first", "policy.put", "/auth/policies/a", 1), 2);
+    store(world, action("other", "lock.break", "/locks/a", 1), thresholds.page_names);
+    assert_int_equal(coord_world_ask(world, "journal.list", "{\"path\":\"/auth\",\"since\":1}"), OUTCOME_OK);
+    assert_true(!coord_world_says(world, "first") && coord_world_says(world, "\"cursor\":\"3\""));
+    assert_int_equal(coord_world_ask(world, "journal.list", "{\"path\":\"/auth\",\"cursor\":\"3\"}"),
+                     OUTCOME_OK);
+    assert_true(coord_world_says(world, "first") && coord_world_says(world, "\"cursor\":null"));
+}
+
 static void expect_arguments(struct coord_world *world, const char *operation, const char *json,
                              const char *expected)
 {
@@ -174,6 +187,7 @@ int main(void)
         COORD_TEST(old_entries_go_first_but_only_when_the_history_is_full),
         COORD_TEST(a_full_journal_of_level_4_continues_at_level_5),
         COORD_TEST(pages_merge_the_histories_and_end_after_large_entries),
+        COORD_TEST(a_page_inspects_a_bounded_number_of_entries),
         COORD_TEST(arguments_have_the_rights_but_no_secrets_or_payloads),
         COORD_TEST(the_largest_policy_is_recorded_whole),
     };
