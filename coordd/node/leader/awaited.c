@@ -1,15 +1,22 @@
 /* See awaited.h. */
 #include "coordd/node/leader/awaited.h"
 
+#include "coord/grant/blocked_request.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/primitive/election/election.h"
+#include "coord/primitive/group/rows/group_row.h"
+#include "coord/primitive/group/rows/member_row.h"
+#include "coord/primitive/group/rows/shard_row.h"
 #include "coord/primitive/lock/rows/lock_row.h"
+#include "coord/primitive/once.h"
+#include "coord/primitive/queue/rows/queue_index.h"
+#include "coord/primitive/queue/rows/task_row.h"
 #include "coordd/node/context.h"
 
 enum {
-    OBJECTS_MAX = 64, /* The locks, and the elections, that one call inspects. */
-    HOLDERS_MAX = 64, /* The oldest holders of one lock that are inspected. */
-    LEASES_MAX = 256  /* A call begins no further lock or election once it has inspected this many leases. */
+    OBJECTS_MAX = 64, /* The objects of each kind that one call inspects. */
+    HOLDERS_MAX = 64, /* The oldest holders of one lock or queue that are inspected. */
+    LEASES_MAX = 256  /* A call begins no further object of a kind once it has inspected this many leases. */
 };
 
 struct search {
@@ -51,33 +58,91 @@ static void inspect_election(struct search *search, struct slice name)
     inspect_lease(search, election.row.leader->max_hold_timer);
 }
 
-/* The keys of waiters are `kind`, the object's name, a zero byte and a place. */
-static void inspect_objects(struct search *search, enum key_kind kind, struct key *from,
-                            void (*inspect)(struct search *search, struct slice name))
+static void inspect_queue(struct search *search, struct slice name)
+{
+    struct key from = key_named(KEY_TASK_STATE, name);
+    struct task task;
+    key_byte(&from, TASK_CLAIMED);
+    size_t head = from.size;
+    uint64_t id;
+    for (size_t i = 0; i < HOLDERS_MAX && queue_next_id(&search->apply, &from, head, &id); i++)
+        if (task_get(&search->apply, id, &task)) inspect_lease(search, task.lease);
+}
+
+static void inspect_once(struct search *search, struct slice name)
+{
+    inspect_lease(search, once_awaited_lease(&search->apply, name));
+}
+
+/* The other members wait for what this one holds. */
+static void inspect_member(struct search *search, const struct group *group, struct slice id)
+{
+    struct member member;
+    if (id.size && group_up(group) > 1 && member_brief(&search->apply, group->name, id, &member))
+        inspect_lease(search, member.lease);
+}
+
+static void inspect_group_leader(struct search *search, struct slice name)
+{
+    struct group group;
+    group_load(&group, &search->apply, name);
+    inspect_lease(search, group.row.former_lease);
+    inspect_member(search, &group, group.row.leader);
+}
+
+/* The shard's number follows the name in the key. */
+static void inspect_shard(struct search *search, struct slice name)
+{
+    struct group group;
+    struct shard shard;
+    uint64_t number;
+    struct slice rest = slice_of(name.data + name.size + 1, sizeof number);
+    group_load(&group, &search->apply, name);
+    if (take_u64be(&rest, &number) && shard_get(&group, number, &shard))
+        inspect_member(search, &group, shard.owner);
+}
+
+/* The keys of a kind are its prefix and an object's name, after which a zero byte and more can follow. */
+struct kind {
+    struct key prefix;
+    void (*inspect)(struct search *search, struct slice name);
+    bool each_row; /* Otherwise, only the first row of each object counts. */
+};
+
+static void inspect_objects(struct search *search, const struct kind *kind, struct key *from)
 {
     struct slice key, value;
-    if (!from->size) *from = key_of(kind);
+    size_t head = kind->prefix.size;
+    if (!from->size) *from = kind->prefix;
     search->inspected = 0;
     for (size_t i = 0; i < OBJECTS_MAX && search->inspected < LEASES_MAX && search->count < search->max;
          i++) {
-        if (!rows_next(search->apply.rows, from, 1, &key, &value)) {
+        if (!rows_next(search->apply.rows, from, head, &key, &value)) {
             from->size = 0;
             return;
         }
-        struct slice name = slice_text((const char *)from->bytes + 1);
-        inspect(search, name);
-        from->size = 1 + name.size;
+        struct slice name = slice_text((const char *)from->bytes + head);
+        kind->inspect(search, name);
+        if (kind->each_row) continue;
+        from->size = head + name.size;
         key_byte(from, 1);
     }
 }
 
 size_t awaited_leases_due(struct node *node, uint64_t by_ms, struct lease_expire_item *items, size_t max)
 {
-    struct awaited *awaited = &node->leader.awaited;
+    const struct kind kinds[AWAITED_KINDS] = {
+        {key_of(KEY_CANDIDATE), inspect_election, false},
+        {key_of(KEY_LOCK_WAITER), inspect_lock, false},
+        {blocked_request_prefix(operation_once_begin), inspect_once, false},
+        {key_of(KEY_GROUP), inspect_group_leader, false},
+        {key_of(KEY_QUEUE_WAITER), inspect_queue, false},
+        {key_of(KEY_SHARD), inspect_shard, true},
+    };
     struct search search = {.leases = node->leases, .by_ms = by_ms, .items = items, .max = max};
     apply_begin(&search.apply, node->rows, &node->arena, node->apply.index, 0, 0);
-    inspect_objects(&search, KEY_CANDIDATE, &awaited->next_election, inspect_election);
-    inspect_objects(&search, KEY_LOCK_WAITER, &awaited->next_lock, inspect_lock);
+    for (size_t i = 0; i < AWAITED_KINDS; i++)
+        inspect_objects(&search, &kinds[i], &node->leader.awaited.next[i]);
     arena_reset(&node->arena);
     return search.count;
 }

@@ -30,11 +30,17 @@ static const struct record row_record = RECORD("redo_row", blocked_row, row_fiel
 
 /* --- the queue --- */
 
-static struct key queue_key(const struct operation *operation, struct slice name)
+struct key blocked_request_prefix(const struct operation *operation)
 {
     struct key key = key_of(KEY_BLOCKED_REQUEST);
     key_byte(&key, (uint8_t)(operation->code >> 8));
     key_byte(&key, (uint8_t)operation->code);
+    return key;
+}
+
+static struct key queue_key(const struct operation *operation, struct slice name)
+{
+    struct key key = blocked_request_prefix(operation);
     key_name(&key, name);
     return key;
 }

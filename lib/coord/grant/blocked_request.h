@@ -14,6 +14,7 @@
 #define COORDD_COORD_PRIMITIVE_BLOCKED_REQUEST_H
 
 #include "coord/apply.h"
+#include "coord/store/key.h"
 
 /* Describes the blocked request that is being run again. `struct apply` points to it during the retry. */
 struct blocked_request {
@@ -38,6 +39,9 @@ void blocked_request_run_postponed(struct apply *apply);
  * replaces it. The old request fails with OUTCOME_WAIT_BROKEN_OFF. */
 void blocked_request_replace(struct apply *apply, const struct operation *operation, struct slice name,
                              uint64_t request);
+
+/* The keys of all requests that wait for this operation begin with this. */
+struct key blocked_request_prefix(const struct operation *operation);
 
 extern const struct primitive blocked_request_primitive;
 

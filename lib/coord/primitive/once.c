@@ -7,6 +7,8 @@
  *
  * With `period`, wall-clock time is divided into fixed periods. A request belongs to the period in which it
  * arrived, however long it waits or works, and finished work reopens at the end of that period. */
+#include "coord/primitive/once.h"
+
 #include "base/check.h"
 #include "base/min_max.h"
 #include "coord/access/access.h"
@@ -112,6 +114,13 @@ SIMPLE_KEPT(KEY_ONCE, KEY_ONCE_KEPT, ONCE_KEPT_MAX, is_idle);
 SIMPLE_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept, .refresh = refresh,
             .preview = preview);
 static const struct operation operations[6];
+
+uint64_t once_awaited_lease(struct apply *apply, struct slice name)
+{
+    struct once once;
+    simple_load(apply, &kind, name, &once);
+    return once.former_wait ? once.former_wait : once.lease;
+}
 
 /* Sets the timer that reopens finished work, or clears it if the work is open. */
 static void update_timer(struct apply *apply, struct once *once)
@@ -464,6 +473,8 @@ static const struct condition_kind conditions[] = {
     {"once", "done", CONDITION_PLAIN, 3, "once.get", is_done},
     {.type = NULL},
 };
+
+const struct operation *const operation_once_begin = &operations[OP_BEGIN];
 
 const struct primitive once_primitive =
     SIMPLE_PRIMITIVE("once", ONCE_CODE, .lease_ended = lease_ended, .former_ended = former_ended,
