@@ -256,6 +256,14 @@ static const struct field contacts_request_fields[] = {
 static const struct record contacts_request_record =
     RECORD("wire_contacts_request", wire_contacts_request, contacts_request_fields);
 
+static const struct field contacts_known_fields[] = {
+    FIELD(1, UINT, wire_contacts_known, election, "election"),
+    FIELD(2, UINT, wire_contacts_known, term, "term"),
+    FIELD(3, UINT, wire_contacts_known, round, "round"),
+};
+static const struct record contacts_known_record =
+    RECORD("wire_contacts_known", wire_contacts_known, contacts_known_fields);
+
 static const struct field contact_fields[] = {
     FIELD(1, LEASE, wire_contact, lease, "lease"),
     FIELD(2, UINT, wire_contact, age_ms, "age_ms"),

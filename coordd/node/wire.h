@@ -244,6 +244,11 @@ struct wire_contacts_request {
     uint64_t nonce;
 };
 
+/* A candidate for `election` has complete times up to this round of this term. */
+struct wire_contacts_known {
+    uint64_t election, term, round;
+};
+
 struct wire_contact {
     uint64_t lease, age_ms;
 };

@@ -47,10 +47,12 @@ FRAME(WIRE_FOUNDING, 19, founding_record, URGENT, ANY_NODE, members_send_configu
 /* The number 20 is reserved. */
 FRAME(WIRE_CLOCK, 21, clock_record, URGENT, MEMBERS, wall_clocks_receive(node, from, data))
 
-/* These three carry the times at which leases were last renewed (leader/contacts.h). */
+/* These four carry the times at which leases were last renewed (leader/contacts.h). */
 FRAME(WIRE_RENEWALS, 22, renewals_record, URGENT, MEMBERS, contacts_receive_renewals(node, data))
 FRAME(WIRE_CONTACTS_REQUEST, 23, contacts_request_record, URGENT, MEMBERS,
       contacts_receive_request(node, from, data))
+FRAME(WIRE_CONTACTS_KNOWN, 48, contacts_known_record, URGENT, MEMBERS,
+      contacts_receive_known(node, from, data))
 FRAME(WIRE_CONTACTS, 24, contacts_record, URGENT, MEMBERS, contacts_receive_copy(node, from, data))
 /* A node without a cluster reports which backup it holds (cluster/restored.h). */
 FRAME(WIRE_RESTORED, 25, restored_record, URGENT, MEMBERS, (void)0)

@@ -46,6 +46,7 @@ hidden byte TTL, TERMS, ENTRIES, CHECKPOINTS, COPIES, READS, DORMANT;
 #define report_limit_lowered RULE(22)
 #define woken_covered_by_all RULE(23)
 #define covered_dormancy_ignored RULE(24)
+#define omitted_times_known RULE(25)
 
 /* Four rules matter only if the last leader does more than let the lease run out. */
 #define LAST_WORKS (!own_entry_first || !round_after_arrival || !late_copy_ignored || !copy_after_term)
@@ -86,6 +87,7 @@ typedef Node {
     unsigned request : 2, fresh : 2, confirmed : 1;    /* `fresh` is the TTL minus the request's age */
     unsigned copy : 2, copy_term : 3, time : 2, copy_generation : 3; /* struct contacts */
     unsigned voters : 3, covered : 3, behind : 3;      /* contacts.election; `behind` is 7 minus least_applied */
+    unsigned missed : 1;                               /* Others have acknowledged a later round with a renewal. */
     unsigned dormant : 1, absent : 1                   /* in the applied state, and from the copy */
 };
 Node n[3];
@@ -161,7 +163,11 @@ inline shorten(a, ticks) {
 
 inline discard(a) {
     n[a].copy = NONE; n[a].copy_term = 0; n[a].time = 0; n[a].copy_generation = 0; n[a].voters = 0; n[a].covered = 0;
-    n[a].behind = 0; n[a].absent = 0
+    n[a].behind = 0; n[a].absent = 0; n[a].missed = 0
+}
+inline confirm(a, b) { /* The third node has missed this round. */
+    n[a].confirmed = 1;
+    if :: n[a].request == RENEWAL -> n[b].missed = 0; n[3 - a - b].missed = n[3 - a - b].copy == COMPLETE :: else fi
 }
 inline end_request(a) { n[a].request = NONE; n[a].fresh = 0; n[a].confirmed = 0 }
 inline append(a, entry) { n[a].last++; AT(a, n[a].last) = entry; n[a].last_term = n[a].term }
@@ -194,10 +200,13 @@ inline receive_append(a, b) { /* advance_round */
     fi
 }
 
+#define OMITS(a, b) (n[a].copy == COMPLETE && n[b].copy == COMPLETE && n[a].copy_term == n[b].copy_term && \
+                     (!n[a].missed || !omitted_times_known))
+
 inline merge(a, b) { /* merge_voter_copy */
     if :: !n[a].voters && n[a].copy != COMPLETE -> discard(a) :: else fi;
     n[a].voters = n[a].voters | 1 << b;
-    if :: !n[a].absent -> n[a].time = MAX(n[a].time, n[b].time) :: else fi;
+    if :: !n[a].absent && !OMITS(a, b) -> n[a].time = MAX(n[a].time, n[b].time) :: else fi;
     n[a].behind = (DORMANT -> MAX(n[a].behind, 7 - n[b].generation) : 0);
     n[a].covered = MAX(n[a].covered, n[b].generation)
 }
@@ -307,7 +316,7 @@ inline acknowledge(a, b, announced) {
     :: n[b].copy == COMPLETE && !announced && !gap_discards
     :: else -> discard(b)
     fi;
-    n[a].confirmed = 1
+    confirm(a, b)
 }
 
 inline adopt(a, b, acknowledges) { /* adopt_leader_copy. The heartbeat of an announced round may follow it. */
@@ -315,7 +324,7 @@ inline adopt(a, b, acknowledges) { /* adopt_leader_copy. The heartbeat of an ann
     receive_append(a, b); discard(b);
     n[b].copy = COMPLETE; n[b].copy_term = n[a].term; n[b].time = n[a].time; n[b].absent = n[a].absent;
     n[b].copy_generation = (n[a].generation > n[b].generation -> n[a].generation : 0);
-    n[a].confirmed = n[a].confirmed || acknowledges
+    if :: acknowledges -> confirm(a, b) :: else fi
 }
 
 inline renew(a) { /* step 3, with renewals_await_entry */

@@ -113,14 +113,23 @@ static const struct map_slot *slot_to_send(const struct map *times, size_t i)
     return &times->slots[(i / RUN * 0x9e3779b1u * RUN + i % RUN) & (times->capacity - 1)];
 }
 
+/* Whether this candidate has witnessed every round that this node has. */
+static bool knows_as_much(const struct contacts *contacts, uint64_t candidate, uint64_t term)
+{
+    const struct wire_contacts_known *known = &contacts->known;
+    return contacts->candidate == candidate && known->election == term && known->term == contacts->term &&
+           known->round >= contacts->round;
+}
+
 static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t nonce)
 {
     const struct contacts *contacts = &node->leader.contacts;
-    if (contacts->times.count > CONTACTS_MAX) return;
-    struct wire_contact *items = arena_alloc(&node->turn, contacts->times.count * sizeof *items);
+    const struct map *times = knows_as_much(contacts, to, term) ? &(struct map){0} : &contacts->times;
+    if (times->count > CONTACTS_MAX) return;
+    struct wire_contact *items = arena_alloc(&node->turn, times->count * sizeof *items);
     size_t count = 0;
-    for (size_t i = 0; i < contacts->times.capacity; i++) {
-        const struct map_slot *slot = slot_to_send(&contacts->times, i);
+    for (size_t i = 0; i < times->capacity; i++) {
+        const struct map_slot *slot = slot_to_send(times, i);
         if (!slot->key) continue;
         int64_t age_ms = (int64_t)node->now_ms - time_of(slot);
         items[count++] = (struct wire_contact){slot->key, age_ms > 0 ? (uint64_t)age_ms : 0};
@@ -179,6 +188,22 @@ static void answer_waiting_voters(struct node *node)
     }
 }
 
+/* A voter that knows no later round can then omit its times, which would delay the first write. */
+static void send_known(struct node *node, uint64_t to, uint64_t election)
+{
+    struct contacts *contacts = &node->leader.contacts;
+    if (!contacts->complete || contacts->term >= election) return;
+    contacts->claimed_term = election;
+    node_send(node, to, WIRE_CONTACTS_KNOWN,
+              &(struct wire_contacts_known){election, contacts->term, contacts->round});
+}
+
+void contacts_receive_known(struct node *node, uint64_t from, const struct wire_contacts_known *known)
+{
+    node->leader.contacts.candidate = from;
+    node->leader.contacts.known = *known;
+}
+
 void contacts_send_message(struct node *node, const struct raft_message *message)
 {
     const struct contacts *contacts = &node->leader.contacts;
@@ -188,6 +213,7 @@ void contacts_send_message(struct node *node, const struct raft_message *message
     if (message->kind == RAFT_APPEND && leads && (is_new || is_due))
         announce(node, is_new ? message->round : contacts->round);
     if (message->kind == RAFT_TIMEOUT_NOW && leads && contacts->complete) answer_waiting_voters(node);
+    if (message->kind == RAFT_VOTE) send_known(node, message->to, message->term);
     /* The copy also accompanies a rejected vote, because a rejection too shows that this node has
      * persisted the term and acknowledges no earlier leader. */
     bool covers_earlier_terms = contacts->term < message->term ? contacts->complete : contacts->previous;
@@ -284,6 +310,8 @@ static void merge_voter_copy(struct node *node, uint64_t from, const struct wire
     struct contacts *contacts = &node->leader.contacts;
     const struct wire_contact *items = copy->items.items;
     if (copy->term <= contacts->term || copy->term != raft_status(node->raft).term) return;
+    /* The copy may omit the times that this node has lost since it requested the vote. */
+    if (contacts->claimed_term == copy->term && !contacts->complete) return;
     if (contacts->election.term != copy->term) {
         if (!contacts->complete) discard(contacts);
         contacts->election.term = copy->term;

@@ -40,6 +40,9 @@ struct contacts {
      * applied after the index `recent_after`, which is 0 unless it awaits a copy. */
     struct buffer recent;
     uint64_t recent_after;
+    uint64_t claimed_term; /* The latest election in which this node has sent a WIRE_CONTACTS_KNOWN. */
+    uint64_t candidate;    /* The sender of `known`. */
+    struct wire_contacts_known known; /* The latest such frame that this node has received. */
     struct {
         uint64_t term;
         uint64_t heard_ms, applied; /* The highest values among the merged copies. */
@@ -60,6 +63,7 @@ void contacts_receive_message(struct node *node, const struct raft_message *mess
 
 void contacts_receive_renewals(struct node *node, const struct wire_renewals *renewals);
 void contacts_receive_request(struct node *node, uint64_t from, const struct wire_contacts_request *request);
+void contacts_receive_known(struct node *node, uint64_t from, const struct wire_contacts_known *known);
 void contacts_receive_copy(struct node *node, uint64_t from, const struct wire_contacts *copy);
 
 /* Records the leases that an applied entry has created, touched or ended. */

@@ -168,6 +168,56 @@ static void a_lease_keeps_the_time_that_it_had_when_the_leader_failed(void **sta
     assert_int_equal(elect(old_leader, voter), TTL_MS - 16000);
 }
 
+/* The candidate begins its election, and tells the voter how much it knows. */
+static void request_vote(void)
+{
+    struct raft_message request = {
+        .kind = RAFT_VOTE, .to = voter->identity.node, .term = ++fake.raft.status.term};
+    contacts_send_message(candidate, &request);
+    contacts_receive_known(voter, candidate->identity.node, fake_take_frame(request.to, WIRE_CONTACTS_KNOWN));
+}
+
+static void a_voter_omits_the_times_that_the_candidate_knows(void **state)
+{
+    (void)state;
+    open_renewal_round();
+    receive_round(voter);
+    receive_round(candidate);
+    pass(3000);
+    receive_heartbeats();
+    request_vote();
+    contacts_send_message(voter, &(struct raft_message){.kind = RAFT_VOTE_REPLY,
+                                                        .to = candidate->identity.node,
+                                                        .term = fake.raft.status.term});
+    const struct wire_contacts *copy = fake_take_frame(candidate->identity.node, WIRE_CONTACTS);
+    assert_int_equal(copy->items.count, 0);
+    contacts_receive_copy(candidate, voter->identity.node, copy);
+    assert_int_equal(lead(candidate), TTL_MS - 3000);
+}
+
+static void a_voter_sends_its_times_if_it_knows_a_later_round(void **state)
+{
+    (void)state;
+    request_vote();
+    fake.raft.status.term--;
+    open_renewal_round();
+    receive_round(voter);
+    fake.raft.status.term++;
+    vote(voter, candidate);
+    assert_int_equal(lead(candidate), TTL_MS);
+}
+
+/* The voter's copy is empty, so the two copies do not show what a quorum knows. */
+static void a_candidate_that_loses_its_times_counts_no_copy(void **state)
+{
+    (void)state;
+    request_vote();
+    contacts_discard(candidate);
+    vote(voter, candidate);
+    vote(old_leader, candidate);
+    assert_int_equal(lead(candidate), TTL_MS);
+}
+
 static void a_renewal_counts_if_only_a_voter_witnessed_it(void **state)
 {
     (void)state;
@@ -546,6 +596,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_copy_is_completed_with_the_entries_that_overtook_it, set_up,
                                         tear_down),
         TEST(a_lease_keeps_the_time_that_it_had_when_the_leader_failed),
+        TEST(a_voter_omits_the_times_that_the_candidate_knows),
+        TEST(a_voter_sends_its_times_if_it_knows_a_later_round),
+        TEST(a_candidate_that_loses_its_times_counts_no_copy),
         TEST(a_renewal_counts_if_only_a_voter_witnessed_it),
         TEST(a_voter_witnesses_a_lease_whose_creation_it_has_not_applied),
         TEST(a_follower_that_missed_an_announcement_vouches_for_nothing),
