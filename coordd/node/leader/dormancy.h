@@ -1,4 +1,5 @@
-/* The leader moves leases between its memory and the state store (step 10 of lib/coord/lease/README.md). */
+/* The leader moves leases between its memory and the state store, and records how much they have aged (steps 10 and 11
+ * of lib/coord/lease/README.md). */
 #ifndef COORDD_NODE_LEADER_DORMANCY_H
 #define COORDD_NODE_LEADER_DORMANCY_H
 
@@ -8,10 +9,11 @@ struct node;
 
 struct dormancy {
     uint64_t began_ms;  /* When this node began to lead. */
-    uint64_t logged_ms; /* The time for which the newest lease.dormant entry stores the lease time. */
+    uint64_t logged_ms; /* The time for which the newest entry stores the lease time. */
     uint64_t index;     /* The newest entry. The next ones wait until it is applied. */
     size_t stopping;    /* How many members were stopping in the previous turn. */
-    size_t place; /* The cursor of lease_clock_long after a member began to stop; SIZE_MAX at the end. */
+    uint64_t pass_ms;   /* When the latest pass over the long leases began (step 11). */
+    size_t place;       /* The cursor of that pass; SIZE_MAX at the end. */
 };
 
 void dormancy_start_leading(struct node *node);

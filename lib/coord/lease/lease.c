@@ -39,6 +39,7 @@ static const struct field row_fields[] = {
     LEASE_ALIAS_FIELD(13, lease_row, alias),
     FIELD(14, UINT, lease_row, dormant_ms, "dormant_ms", .level = 10),
     FIELD(15, UINT, lease_row, taken, "taken", .level = FORMER_LEVEL),
+    FIELD(16, UINT, lease_row, aging_ms, "aging_ms", .level = LEASE_AGING_LEVEL),
 };
 static const struct record row_record = RECORD("lease_row", lease_row, row_fields);
 const struct record *const lease_row_record = &row_record;
@@ -184,7 +185,7 @@ static void restart(struct apply *apply, struct lease_row *row)
 {
     if (row->dormant_ms) lease_dormant_remove(apply, row);
     row->generation = apply->index;
-    row->left_ms = 0;
+    row->left_ms = row->aging_ms = 0;
     put_row(apply, row);
 }
 
@@ -207,13 +208,14 @@ void lease_heard(struct apply *apply, uint64_t lease)
         restart(apply, &row);
 }
 
-void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
+void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms, uint64_t aging_ms)
 {
     struct lease_row row;
     struct key key = key_numbered(KEY_LEASE, lease);
     CHECK(left_ms && lease_get_running(apply, lease, &row));
     if (row.dormant_ms) return;
     row.left_ms = left_ms;
+    row.aging_ms = aging_ms;
     row_put(apply, key_slice(&key), &row_record, &row);
 }
 
@@ -233,7 +235,7 @@ void lease_reset_all(struct apply *apply)
     for (uint64_t last = 0; lease_next_awake(apply->rows, apply->arena, last, &row); last = row.id) {
         struct key key = key_numbered(KEY_LEASE, row.id);
         bool silent = row.left_ms;
-        row.left_ms = 0;
+        row.left_ms = row.aging_ms = 0;
         if (silent) row_put(apply, key_slice(&key), &row_record, &row);
         arena_reset(apply->arena);
     }

@@ -30,6 +30,8 @@ enum lease_kind {
     LEASE_ZNODES,    /* Represents a ZooKeeper session. The operations on leases do not show it. */
 };
 
+enum { LEASE_AGING_LEVEL = 11 };
+
 struct lease_row {
     /* Entry index << LEASE_ENTRY_BITS | sequence number within the entry. It is never 0 and never reused. */
     uint64_t id;
@@ -42,8 +44,9 @@ struct lease_row {
     uint64_t divided; /* The code of the last primitive whose attachments an entry released only in part. */
     uint64_t alias;   /* See lease_alias.h; 0 if it has none. */
     uint64_t
-        dormant_ms; /* The lease time from which left_ms counts if the lease is dormant (step 10), or 0. */
-    uint64_t taken; /* An enum end_reason if the lease was taken away (lease_take_away.c), or 0. */
+        dormant_ms;    /* The lease time from which left_ms counts if the lease is dormant (step 10), or 0. */
+    uint64_t taken;    /* An enum end_reason if the lease was taken away (lease_take_away.c), or 0. */
+    uint64_t aging_ms; /* The lease time from which left_ms counts if the lease is aging (step 11), or 0. */
 };
 struct key lease_row_key(const struct lease_row *row);
 
@@ -71,7 +74,7 @@ bool lease_touch(struct apply *apply, uint64_t lease);
 /* The same for a renewal that is in flight, which may have begun before the lease was taken away. */
 void lease_heard(struct apply *apply, uint64_t lease);
 /* Stores the remaining time of a lease that has not been renewed for a while (step 7). */
-void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms);
+void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms, uint64_t aging_ms);
 void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t timer);
 /* Gives every lease its full TTL again when a new cluster starts from these rows, because the old cluster
  * may have confirmed renewals that the rows do not reflect. The caller must keep nothing else in the
@@ -126,6 +129,7 @@ struct lease_silent_item {
 struct lease_silent_args {
     uint64_t term;
     struct list items; /* struct lease_silent_item, at most 1,024 */
+    uint64_t time_ms;  /* The lease time at which the leases had that much left, or 0 below level 11. */
 };
 /* lease.heard lists checkpointed leases that were renewed after all. It must be applied before those
  * renewals get their responses. */

@@ -117,7 +117,8 @@ static void start(struct lease_clock *clock, uint64_t lease, uint64_t ttl_ms, ui
     clock->started_ms = now_ms;
     timed->expiring = timed->noted = timed->heard =
         false; /* what was said of the generation before is void */
-    timed->first = false;
+    timed->first = timed->silent = timed->overdue = false;
+    set_aging(clock, timed, false);
     timed->renewed = generation != lease >> LEASE_ENTRY_BITS;
     clock->dormant_loaded -= timed->dormant;
     timed->dormant = false;
@@ -125,8 +126,9 @@ static void start(struct lease_clock *clock, uint64_t lease, uint64_t ttl_ms, ui
     contact(clock, timed, now_ms);
     record_pace(timed, now_ms);
     allow_promise(timed, clock->backlog_ms ? clock->backlog_ms : now_ms);
-    if (!timed_consider(clock, timed, now_ms, now_ms + IDLE_HEARTBEATS * clock->heartbeat_ms) &&
-        !timed->look.place)
+    if (is_crowded_for(clock, timed))
+        nominate(clock, timed, now_ms + IDLE_HEARTBEATS * clock->heartbeat_ms);
+    else if (!timed->look.place)
         look_later(clock, timed, now_ms);
 }
 
@@ -286,19 +288,19 @@ size_t lease_clock_silent(struct lease_clock *clock, uint64_t now_ms, struct lea
     for (struct timer *first;
          count < max && left-- && (first = heap_first(&clock->looks)) && first->at_ms <= now_ms;) {
         struct timed_lease *timed = CONTAINER_OF(first, struct timed_lease, look);
-        uint64_t since_ms = timed->over_ms - timed->ttl_ms, left_ms = timed->over_ms - now_ms;
+        uint64_t since_ms = timed->over_ms - timed->ttl_ms;
         bool over = timed->expiring || timed->over_ms <= now_ms;
         /* since_ms may be before the machine began: then it is "negative" */
-        if (!timed->noted && !over && timed->over_ms + silence_of(clock, timed) > now_ms + timed->ttl_ms) {
+        if (!timed->silent && !over && timed->over_ms + silence_of(clock, timed) > now_ms + timed->ttl_ms) {
             look_later(clock, timed, since_ms);
             continue;
         }
         bool notes = !over && !timed->heard;
-        timed->noted |= notes; /* This shortens the time until the next check. */
+        timed->silent |= notes; /* This shortens the time until the next check. */
         look_later(clock, timed, now_ms);
         if (!notes) continue;
         if (is_crowded_for(clock, timed)) nominate(clock, timed, now_ms);
-        items[count++] = (struct lease_silent_item){timed->lease, timed->generation, left_ms};
+        items[count++] = checkpoint(clock, timed, now_ms);
     }
     return count;
 }
@@ -344,14 +346,14 @@ bool lease_clock_last_contact(struct lease_clock *clock, uint64_t lease, int64_t
 void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms)
 {
     struct timed_lease *timed = map_get(&clock->leases, lease);
-    if (!timed || timed->dormant) return;
+    if (!timed || timed->dormant || timed->overdue) return;
     int64_t over_ms = at_ms + (int64_t)timed->ttl_ms,
             silent_ms = at_ms + (int64_t)(lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2);
     uint64_t earliest_ms = lesser(timed->deadline.at_ms, now_ms + TAKEOVER_HEARTBEATS * clock->heartbeat_ms);
     if (!timed->expiring && over_ms < (int64_t)timed->over_ms)
         shorten(clock, timed, over_ms > 0 ? (uint64_t)over_ms : 0);
     if (timed->deadline.at_ms < earliest_ms) set_deadline(clock, timed, earliest_ms);
-    if (!timed->noted && silent_ms < (int64_t)timed->look.at_ms)
+    if (!timed->silent && silent_ms < (int64_t)timed->look.at_ms)
         look_at(clock, timed, silent_ms > (int64_t)now_ms ? (uint64_t)silent_ms : now_ms);
 }
 
@@ -408,17 +410,18 @@ size_t lease_clock_count(const struct lease_clock *clock)
 
 void lease_clock_check(const struct lease_clock *clock)
 {
-    size_t timed_count = 0, dormant_count = 0;
+    size_t timed_count = 0, dormant_count = 0, aging_count = 0;
     CHECK(clock->leading || clock->leases.count == 0);
     for (size_t i = 0; i < clock->leases.capacity; i++) {
         const struct timed_lease *timed = clock->leases.slots[i].value;
         if (!timed) continue;
         CHECK(timed->lease == clock->leases.slots[i].key && timed->expiring == (timed->deadline.place == 0));
         CHECK(timed->expiring || timed->deadline.at_ms >= deadline_of(clock, timed));
-        CHECK(!timed->dormant || timed->noted);
+        CHECK(timed->noted || !(timed->dormant || timed->silent || timed->aging));
+        aging_count += timed->aging;
         timed_count += !timed->expiring;
         dormant_count += timed->dormant;
     }
     for (size_t rank = 0; rank < LEASE_RANKS; rank++) timed_count -= clock->deadlines[rank].count;
-    CHECK(timed_count == 0 && dormant_count == clock->dormant_loaded);
+    CHECK(timed_count == 0 && dormant_count == clock->dormant_loaded && aging_count == clock->aging_count);
 }

@@ -64,10 +64,12 @@ void lease_clock_follow(struct lease_clock *clock, const struct lease_change *ch
  * a lease must be logged too. */
 size_t lease_clock_silent(struct lease_clock *clock, uint64_t now_ms, struct lease_silent_item *items,
                           size_t max);
-/* Like lease_clock_silent, before a node stops. It returns the long leases in memory that are not renewed regularly.
- * *place is a cursor that starts at 0, and is SIZE_MAX after the last slice. */
-size_t lease_clock_long(struct lease_clock *clock, uint64_t now_ms, size_t *place,
+/* Step 11. Like lease_clock_silent, for the long leases in memory that are not renewed regularly and have aged by at least
+ * least_ms. *place is a cursor that starts at 0, and is SIZE_MAX after the last slice. */
+size_t lease_clock_long(struct lease_clock *clock, uint64_t now_ms, uint64_t least_ms, size_t *place,
                         struct lease_silent_item *items, size_t max);
+/* Whether any lease is dormant or aging, so that the lease time must be stored. */
+bool lease_clock_needs_time(const struct lease_clock *clock);
 /* Registers a renewal whose round is confirmed. Returns false if the leader may respond now. Returns true
  * if the lease is checkpointed, so the leader must first apply a lease.heard entry with the leases from
  * lease_clock_heard. */

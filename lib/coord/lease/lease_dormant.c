@@ -73,6 +73,13 @@ uint64_t lease_stored_time_ms(struct rows *rows)
     return larger(number_of(rows, PART_TIME), 1);
 }
 
+uint64_t lease_store_time(struct rows *rows, uint64_t time_ms)
+{
+    time_ms = larger(time_ms, lease_stored_time_ms(rows));
+    set_number(rows, PART_TIME, time_ms);
+    return time_ms;
+}
+
 uint64_t lease_dormant_over_ms(struct rows *rows, const struct lease_row *row)
 {
     uint64_t restored_ms = number_of(rows, PART_RESTORED);
@@ -146,6 +153,7 @@ static void make_dormant(struct apply *apply, struct lease_row *row, uint64_t ti
     else
         CHECK(row_delete(apply, key_slice(&key)));
     row->dormant_ms = time_ms;
+    row->aging_ms = 0;
     row->left_ms = lesser(item->left_ms, row->ttl_ms);
     key = lease_row_key(row);
     row_put(apply, key_slice(&key), lease_row_record, row);

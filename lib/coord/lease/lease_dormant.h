@@ -41,6 +41,8 @@ bool lease_is_dormant(struct rows *rows, uint64_t lease);
 uint64_t lease_dormant_count(struct rows *rows);
 /* The lease time from which a new leader continues. It is at least 1. */
 uint64_t lease_stored_time_ms(struct rows *rows);
+/* Stores the lease time, which never goes back, and returns the stored value. */
+uint64_t lease_store_time(struct rows *rows, uint64_t time_ms);
 /* When the TTL of a dormant lease runs out. After a restore, that can be later than its row and the index show. */
 uint64_t lease_dormant_over_ms(struct rows *rows, const struct lease_row *row);
 

@@ -34,6 +34,14 @@ static int64_t local_ms(const struct lease_clock *clock, uint64_t time_ms)
     return (int64_t)(clock->began_ms + clock->stopped_ms + time_ms - clock->began_time_ms);
 }
 
+/* Returns when the TTL runs out. An aging lease ignores this leader's pauses, to which step 5 applies. */
+static int64_t inherited_over_ms(const struct lease_clock *clock, const struct lease_row *row)
+{
+    if (row->dormant_ms) return local_ms(clock, lease_dormant_over_ms(clock->rows, row));
+    uint64_t aged_ms = row->aging_ms ? clock->began_time_ms - lesser(clock->began_time_ms, row->aging_ms) : 0;
+    return (int64_t)(clock->began_ms + (row->left_ms ? row->left_ms : row->ttl_ms) - aged_ms);
+}
+
 /* The result never becomes earlier within the term, so a report of it holds when the lease is loaded. */
 static struct timed_lease describe(const struct lease_clock *clock, const struct lease_row *row)
 {
@@ -43,18 +51,19 @@ static struct timed_lease describe(const struct lease_clock *clock, const struct
                                 .contact_ms = clock->began_ms,
                                 .first = true,
                                 .renewed = row->generation != row->id >> LEASE_ENTRY_BITS};
+    int64_t over_ms = inherited_over_ms(clock, row);
+    int64_t deadline_ms = over_ms + (int64_t)lease_margin_ms(row->ttl_ms, clock->heartbeat_ms);
     timed.noted = row->left_ms != 0;
-    timed.over_ms = clock->began_ms + (row->left_ms ? row->left_ms : row->ttl_ms);
-    timed.deadline.at_ms = deadline_of(clock, &timed);
+    timed.overdue = over_ms <= 0;
+    timed.over_ms = timed.promised_ms = over_ms > 0 ? (uint64_t)over_ms : 0;
+    timed.deadline.at_ms = deadline_ms > 0 ? (uint64_t)deadline_ms : 0;
     if (row->dormant_ms) {
-        int64_t over_ms = local_ms(clock, lease_dormant_over_ms(clock->rows, row));
-        int64_t deadline_ms = over_ms + (int64_t)lease_margin_ms(row->ttl_ms, clock->heartbeat_ms);
         timed.dormant = timed.noted = true;
         timed.pauses = clock->pauses;
-        timed.over_ms = over_ms > 0 ? (uint64_t)over_ms : 0;
-        timed.deadline.at_ms = deadline_ms > 0 ? (uint64_t)deadline_ms : 0;
     }
-    timed.promised_ms = timed.over_ms;
+    timed.silent =
+        timed.noted && (!row->aging_ms || timed.overdue ||
+                        timed.over_ms + silence_of(clock, &timed) <= clock->began_ms + row->ttl_ms);
     return timed;
 }
 
@@ -93,7 +102,6 @@ void timed_classify(struct lease_clock *clock, struct timed_lease *timed)
     struct lease_row row;
     if (timed->rank == RANK_GRANT) return;
     enum lease_contents contents = lease_contents_of(clock->rows, timed->lease);
-    timed->has_keys = contents == CONTAINS_KEYS;
     if (contents == CONTAINS_GRANT ||
         (contents == CONTAINS_NOTHING && read_row(clock, timed->lease, &row) && row.kind == LEASE_SESSION))
         raise_rank(clock, timed, RANK_GRANT);
@@ -104,6 +112,7 @@ static struct timed_lease *load(struct lease_clock *clock, const struct lease_ro
 {
     struct timed_lease *timed = add(clock, row->id);
     *timed = describe(clock, row);
+    set_aging(clock, timed, row->aging_ms);
     clock->dormant_loaded += timed->dormant;
     if (timed->dormant) {
         set_deadline(clock, timed, timed->deadline.at_ms);
@@ -114,6 +123,8 @@ static struct timed_lease *load(struct lease_clock *clock, const struct lease_ro
     timed_classify(clock, timed);
     set_deadline(clock, timed, timed->deadline.at_ms + spread_ms(clock, timed));
     look_later(clock, timed, clock->began_ms);
+    if (timed->aging && !timed->silent) /* Its silence began before this term. */
+        look_at(clock, timed, timed->over_ms + silence_of(clock, timed) - timed->ttl_ms);
     shorten_if_witnessed(clock, timed);
     return timed;
 }
@@ -145,28 +156,6 @@ bool timed_is_left_dormant(const struct lease_clock *clock, uint64_t lease)
     return clock->leading && !map_get(&clock->leases, lease) && lease_is_dormant(clock->rows, lease);
 }
 
-/* A key with a TTL is rarely renewed, so it can become dormant merely to age across restarts. */
-static bool ages_dormant(const struct lease_clock *clock, const struct timed_lease *timed)
-{
-    return clock->dormancy && timed->ttl_ms > thresholds.short_lease_ms && timed->rank < RANK_RENEWED &&
-           (timed->ttl_ms > LEASE_TTL_MAX_MS || (timed->has_keys && !timed->renewed));
-}
-
-/* A crash during the delay loses a fifth of the term. In a long term, the checkpoints of step 7 lose less. */
-bool timed_consider(struct lease_clock *clock, struct timed_lease *timed, uint64_t now_ms,
-                    uint64_t crowded_ms)
-{
-    uint64_t delay_ms = larger((now_ms - clock->began_ms) / 4, IDLE_HEARTBEATS * clock->heartbeat_ms);
-    uint64_t silence_ms = lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2;
-    if (is_crowded_for(clock, timed))
-        nominate(clock, timed, crowded_ms);
-    else if (ages_dormant(clock, timed) && (delay_ms < silence_ms || timed->ttl_ms > LEASE_TTL_MAX_MS))
-        nominate(clock, timed, now_ms + lesser(delay_ms, silence_ms));
-    else
-        return false;
-    return true;
-}
-
 /* If leases cannot become dormant and fill half of the memory, those with distant deadlines wait for a later pass. */
 static void scan_row(struct lease_clock *clock, const struct lease_row *row, uint64_t now_ms)
 {
@@ -177,7 +166,7 @@ static void scan_row(struct lease_clock *clock, const struct lease_row *row, uin
         return;
     }
     if (!timed) timed = load(clock, row);
-    if (!timed->candidate) timed_consider(clock, timed, now_ms, now_ms);
+    if (!timed->candidate && is_crowded_for(clock, timed)) nominate(clock, timed, now_ms);
 }
 
 static bool scan_slice(struct lease_clock *clock, struct arena *arena, uint64_t now_ms)
@@ -314,9 +303,8 @@ static bool may_become_dormant(const struct lease_clock *clock, const struct tim
 {
     struct lease_row row;
     if (timed->expiring || timed->heard) return false;
-    return timed->dormant ||
-           (timed->over_ms > now_ms && (is_crowded_for(clock, timed) || ages_dormant(clock, timed)) &&
-            read_row(clock, timed->lease, &row) && lease_can_be_dormant(&row));
+    return timed->dormant || (timed->over_ms > now_ms && is_crowded_for(clock, timed) &&
+                              read_row(clock, timed->lease, &row) && lease_can_be_dormant(&row));
 }
 
 /* A lease stays a candidate until its entry is applied, because proposing that can fail. */
@@ -329,7 +317,7 @@ size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease
         struct timed_lease *timed = CONTAINER_OF(first, struct timed_lease, look);
         uint64_t left_ms = timed->over_ms - lesser(timed->over_ms, now_ms);
         if (!may_become_dormant(clock, timed, now_ms)) {
-            look_at(clock, timed, timed->noted ? now_ms + silence_of(clock, timed) : now_ms);
+            look_at(clock, timed, timed->silent ? now_ms + silence_of(clock, timed) : now_ms);
             continue;
         }
         nominate(clock, timed, now_ms + IDLE_HEARTBEATS * clock->heartbeat_ms);
@@ -341,27 +329,23 @@ size_t lease_clock_idle(struct lease_clock *clock, uint64_t now_ms, struct lease
     return count;
 }
 
-static bool is_long_and_idle(const struct lease_clock *clock, const struct timed_lease *timed,
-                             uint64_t now_ms)
+static bool is_long_and_idle(const struct timed_lease *timed, uint64_t now_ms, uint64_t least_ms)
 {
-    struct lease_row row;
     if (timed->expiring || timed->heard || timed->dormant || timed->ttl_ms <= thresholds.short_lease_ms)
         return false;
     if (timed->interval_ms && now_ms <= timed->contact_ms + 2 * timed->interval_ms) return false;
-    return timed->over_ms > now_ms && timed->over_ms < now_ms + timed->ttl_ms &&
-           read_row(clock, timed->lease, &row) && lease_can_be_dormant(&row);
+    return timed->over_ms > now_ms && timed->over_ms + least_ms <= now_ms + timed->ttl_ms;
 }
 
-size_t lease_clock_long(struct lease_clock *clock, uint64_t now_ms, size_t *place,
+size_t lease_clock_long(struct lease_clock *clock, uint64_t now_ms, uint64_t least_ms, size_t *place,
                         struct lease_silent_item *items, size_t max)
 {
     size_t count = 0;
     for (size_t left = thresholds.loaded_leases; left && count < max && *place < clock->leases.capacity;
          left--) {
         struct timed_lease *timed = clock->leases.slots[(*place)++].value;
-        if (!timed || !is_long_and_idle(clock, timed, now_ms)) continue;
-        timed->noted = true;
-        items[count++] = (struct lease_silent_item){timed->lease, timed->generation, timed->over_ms - now_ms};
+        if (timed && !timed->aging && is_long_and_idle(timed, now_ms, least_ms))
+            items[count++] = checkpoint(clock, timed, now_ms);
     }
     if (*place >= clock->leases.capacity) *place = SIZE_MAX;
     return count;
@@ -402,6 +386,11 @@ size_t lease_clock_dormant_count(const struct lease_clock *clock)
 {
     bool may_exist = clock->leading && (clock->dormant_loaded || first_due_ms(clock) != UINT64_MAX);
     return may_exist ? lease_dormant_count(clock->rows) : 0;
+}
+
+bool lease_clock_needs_time(const struct lease_clock *clock)
+{
+    return clock->aging_count || lease_clock_dormant_count(clock);
 }
 
 size_t lease_clock_total(const struct lease_clock *clock)

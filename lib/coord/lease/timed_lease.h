@@ -34,7 +34,9 @@ struct timed_lease {
     bool renewed : 1;          /* This leader has renewed it, or an entry has touched it. */
     bool candidate : 1; /* `look` is in the heap of candidates for dormancy, and not in that of looks. */
     bool dormant : 1;
-    bool has_keys : 1;
+    bool silent : 1;   /* It is checkpointed, and has been silent for as long as step 7 requires. */
+    bool overdue : 1;  /* By its row, its TTL ran out before this machine started. */
+    bool aging : 1;    /* Its checkpoint counts from a lease time (step 11). */
     unsigned rank : 2; /* An enum lease_rank, which selects the heap of `deadline`. It only rises. */
 };
 
@@ -61,7 +63,7 @@ struct lease_clock {
     } scan;
     struct lease_witnesses witnesses;  /* They are kept until the scan is complete. */
     struct lease_due due[LEASE_RANKS]; /* The dormant leases before these places are in memory. */
-    size_t dormant_loaded;
+    size_t dormant_loaded, aging_count;
     struct pause {
         uint32_t number;
         uint64_t ms;
@@ -80,15 +82,12 @@ struct timed_lease *timed_fetch(struct lease_clock *clock, uint64_t lease);
 bool timed_is_left_dormant(const struct lease_clock *clock, uint64_t lease);
 /* Raises the rank to that of the lease's attachments. */
 void timed_classify(struct lease_clock *clock, struct timed_lease *timed);
-/* Makes the lease a candidate for dormancy if it qualifies, and returns whether it does. */
-bool timed_consider(struct lease_clock *clock, struct timed_lease *timed, uint64_t now_ms,
-                    uint64_t crowded_ms);
 /* Stops the lease time for a pause that has just ended, if that was long. */
 void lease_time_pause(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms);
 
 static inline uint64_t deadline_of(const struct lease_clock *clock, const struct timed_lease *timed)
 {
-    if (timed->dormant && !timed->over_ms) return 0; /* Its TTL ran out before this machine started. */
+    if (timed->overdue && !timed->over_ms) return 0;
     return timed->over_ms + lease_margin_ms(timed->ttl_ms, clock->heartbeat_ms);
 }
 
@@ -111,9 +110,24 @@ static inline void raise_rank(struct lease_clock *clock, struct timed_lease *tim
 static inline uint64_t silence_of(const struct lease_clock *clock, const struct timed_lease *timed)
 {
     unsigned haste = timed->first ? clock->haste : 0;
-    if (timed->noted && haste < AGAIN_HASTE) haste = AGAIN_HASTE;
+    if (timed->silent && haste < AGAIN_HASTE) haste = AGAIN_HASTE;
     uint64_t silence_ms = lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2 >> haste;
     return silence_ms > clock->heartbeat_ms ? silence_ms : clock->heartbeat_ms;
+}
+
+static inline void set_aging(struct lease_clock *clock, struct timed_lease *timed, bool aging)
+{
+    clock->aging_count = clock->aging_count - timed->aging + aging;
+    timed->aging = aging;
+}
+
+/* From now on, a renewal must be logged. */
+static inline struct lease_silent_item checkpoint(struct lease_clock *clock, struct timed_lease *timed,
+                                                  uint64_t now_ms)
+{
+    timed->noted = true;
+    set_aging(clock, timed, timed->ttl_ms > thresholds.short_lease_ms);
+    return (struct lease_silent_item){timed->lease, timed->generation, timed->over_ms - now_ms};
 }
 
 static inline void clear_look(struct lease_clock *clock, struct timed_lease *timed)
@@ -138,7 +152,7 @@ static inline bool is_crowded_for(const struct lease_clock *clock, const struct 
 {
     size_t most = clock->capacity / 2, resident = thresholds.resident_leases;
     if (!timed->renewed) most = lesser(most, UNRENEWED_FACTOR * resident);
-    if (timed->noted || (!timed->renewed && timed->ttl_ms > LEASE_TTL_MAX_MS)) most = lesser(most, resident);
+    if (timed->silent || (!timed->renewed && timed->ttl_ms > LEASE_TTL_MAX_MS)) most = lesser(most, resident);
     return clock->dormancy && timed->ttl_ms > thresholds.short_lease_ms &&
            clock->leases.count - clock->dormant_loaded > most;
 }
@@ -176,6 +190,7 @@ static inline void forget(struct lease_clock *clock, uint64_t lease)
     free_if_drained(&clock->deadlines[timed->rank]);
     free_if_drained(&clock->candidates);
     clock->dormant_loaded -= timed->dormant;
+    set_aging(clock, timed, false);
     free(timed);
 }
 

@@ -519,7 +519,10 @@ static void checkpoint_one(void)
         return;
     struct lease_silent_item item = {row.id, row.generation, row.ttl_ms};
     if (draw(2))
-        apply_command(operation_lease_silent, &(struct lease_silent_args){world->term, {&item, 1}}, 0);
+        apply_command(operation_lease_silent,
+                      &(struct lease_silent_args){
+                          world->term, {&item, 1}, level() >= LEASE_AGING_LEVEL ? world->index : 0},
+                      0);
     else
         apply_command(operation_lease_heard, &(struct lease_heard_args){{&row.id, 1}}, 0);
 }

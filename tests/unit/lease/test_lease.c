@@ -123,7 +123,7 @@ static void in_a_new_cluster_they_have_their_full_time(void **unused)
     (void)unused;
     struct lease_row row;
     uint64_t silent = new_lease(), other = new_lease();
-    lease_silent(&entry, silent, 1000);
+    lease_silent(&entry, silent, 1000, 0);
     entry_index += 1000;
     begin();
     coord_force_new_cluster(&entry, 999);

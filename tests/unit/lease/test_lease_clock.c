@@ -221,7 +221,7 @@ static void write_down(struct world *world, const struct lease_silent_item *item
 {
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, 0);
-    for (size_t i = 0; i < count; i++) lease_silent(&apply, items[i].lease, items[i].left_ms);
+    for (size_t i = 0; i < count; i++) lease_silent(&apply, items[i].lease, items[i].left_ms, 0);
 }
 
 static void renewals_in_rhythm_are_never_written_down(void **state)

@@ -271,17 +271,103 @@ static void a_renewal_after_the_checkpoint_of_a_stop_is_logged(void **state)
     size_t count = 0;
     thresholds.resident_leases = MANY;
     uint64_t idle = create(), regular = create();
-    create_as(LEASE_MEMBER, TTL_MS);
     create_as(LEASE_NAMED, thresholds.short_lease_ms);
     now_ms += 3000;
     assert_true(lease_clock_renew(leases, regular, now_ms));
     now_ms += 2000;
     for (size_t place = 0; place != SIZE_MAX;)
-        count += lease_clock_long(leases, now_ms, &place, items + count, 1);
+        count += lease_clock_long(leases, now_ms, 1, &place, items + count, 1);
     assert_int_equal(count, 1);
     assert_true(items[0].lease == idle && items[0].left_ms == TTL_MS - 5000);
     assert_true(lease_clock_hear(leases, idle, now_ms));
     assert_false(lease_clock_hear(leases, regular, now_ms));
+}
+
+/* --- step 11 --- */
+
+static void crash(uint64_t at_ms)
+{
+    elect(at_ms, SIZE_MAX, true);
+    while (lease_clock_load(leases, now_ms)) continue;
+}
+
+/* Does what a leader does from time to time. Returns how many leases it has checkpointed. */
+static size_t record_ages(void)
+{
+    struct lease_silent_item items[MANY];
+    size_t count = 0;
+    thresholds.resident_leases = MANY;
+    for (size_t place = 0; place != SIZE_MAX;)
+        count += lease_clock_long(leases, now_ms, 1, &place, items + count, MANY - count);
+    operation_lease_silent->apply(
+        entry(), &(struct lease_silent_args){term, {items, count}, lease_clock_time_ms(leases, now_ms)});
+    commit(0);
+    return count;
+}
+
+static void one_checkpoint_lets_a_lease_age_under_every_leader(void **state)
+{
+    (void)state;
+    uint64_t lease = create();
+    for (uint64_t crashes = 1; crashes <= 5; crashes++) {
+        now_ms += 3000;
+        assert_int_equal(record_ages(), crashes == 1);
+        crash(crashes);
+        assert_int_equal(remaining(lease), TTL_MS - crashes * 3000);
+    }
+    assert_true(lease_clock_needs_time(leases));
+    assert_true(lease_clock_hear(leases, lease, now_ms));
+    touch(lease);
+    assert_false(lease_clock_needs_time(leases));
+    assert_false(lease_clock_hear(leases, lease, now_ms));
+    crash(now_ms + 1000);
+    assert_int_equal(remaining(lease), TTL_MS);
+}
+
+/* The TTL runs out before the new leader's machine has started. */
+static void the_margin_of_an_aging_lease_passes_once(void **state)
+{
+    (void)state;
+    uint64_t lease = create();
+    now_ms += 1000;
+    record_ages();
+    now_ms += TTL_MS - 1000 + MARGIN_MS - 700;
+    commit(0);
+    crash(10);
+    lease_clock_set_last_contact(leases, lease, -2 * (int64_t)TTL_MS, now_ms);
+    assert_int_equal(remaining(lease), 0);
+    assert_int_equal(lease_clock_next_ms(leases), now_ms + 700);
+    lease_clock_check(leases);
+}
+
+static void a_restore_gives_an_aging_lease_its_full_ttl(void **state)
+{
+    (void)state;
+    uint64_t lease = create();
+    now_ms += 3000;
+    record_ages();
+    now_ms += 3000;
+    record_ages();
+    lease_reset_all(entry());
+    crash(10);
+    assert_int_equal(remaining(lease), TTL_MS);
+}
+
+static void an_aging_lease_becomes_dormant_only_once_it_is_silent(void **state)
+{
+    (void)state;
+    struct lease_silent_item item;
+    thresholds.resident_leases = MANY;
+    uint64_t lease = create();
+    touch(lease);
+    now_ms += 3000;
+    record_ages();
+    thresholds.resident_leases = 0;
+    crash(now_ms);
+    assert_int_equal(lease_clock_silent(leases, now_ms += IDLE_MS, &item, 1) + propose(), 0);
+    now_ms += TTL_MS / 2 - 3000 - IDLE_MS;
+    assert_int_equal(lease_clock_silent(leases, now_ms, &item, 1), 1);
+    assert_int_equal(propose(), 1);
 }
 
 static void renewals_cannot_fill_the_memory_with_long_leases(void **state)
@@ -465,6 +551,10 @@ int main(void)
         TEST(only_long_leases_of_a_crowded_leader_become_dormant),
         TEST(a_renewal_after_the_checkpoint_of_a_stop_is_logged),
         TEST(renewals_cannot_fill_the_memory_with_long_leases),
+        TEST(one_checkpoint_lets_a_lease_age_under_every_leader),
+        TEST(the_margin_of_an_aging_lease_passes_once),
+        TEST(a_restore_gives_an_aging_lease_its_full_ttl),
+        TEST(an_aging_lease_becomes_dormant_only_once_it_is_silent),
         TEST(a_list_has_all_leases_in_order),
         TEST(leases_work_after_an_import_of_the_highest_revision),
         TEST(extending_a_dormant_lease_wakes_it),

@@ -1,9 +1,9 @@
 // links: node_fake support
-/* The order in which a leader ends a backlog of leases, and how often it writes for dormant ones. */
+/* The order in which a leader ends a backlog of leases, and how often it writes for long ones. */
 #include "tests/support/small_slices.h"
 #include "tests/unit/node/leader_world.h"
 
-enum { BACKLOG = 6400, BATCH = 100, TTL_MS = 2000, TURNS_MAX = 2000 };
+enum { BACKLOG = 6400, BATCH = 100, TTL_MS = 2000, TURNS_MAX = 2000, HOUR_MS = 3600000 };
 
 static uint64_t run_command(const char *name, const char *arguments)
 {
@@ -114,6 +114,27 @@ static void grants_with_waiters_overtake_other_grants(void **state)
     assert_true(exists(quiet));
 }
 
+static void claims_runs_and_members_with_waiters_overtake_other_grants(void **state)
+{
+    (void)state;
+    run_command("queue.enqueue", "queue=q payload=1");
+    run_command("group.put", "group=leads leader=true guard=0");
+    run_command("group.put", "group=shares shards=1 rebalance=0s guard=0");
+    create_leases(BACKLOG, LEASE_SESSION, TTL_MS);
+    const uint64_t awaited[] = {run_command("queue.claim", "queue=q ttl=2000ms"),
+                                run_command("once.begin", "name=a ttl=2000ms"),
+                                run_command("group.join", "group=leads id=a ttl=2000ms"),
+                                run_command("group.join", "group=shares id=a ttl=2000ms")};
+    run_command("queue.claim", "queue=q wait=1m");
+    run_command("once.begin", "name=a wait=1m");
+    run_command("group.join", "group=leads id=b ttl=1m");
+    commit(operation_timer, &(struct timer_args){0}); /* It assigns the shard. */
+    run_command("group.join", "group=shares id=b ttl=1m");
+    for (size_t i = 0; i < sizeof awaited / sizeof *awaited; i++) assert_true(exists(awaited[i]));
+    for (size_t i = 0; i < sizeof awaited / sizeof *awaited; i++)
+        assert_in_range(expire(awaited[i]), 1, BACKLOG / 2);
+}
+
 static void a_waiter_does_not_shorten_a_lease(void **state)
 {
     (void)state;
@@ -127,21 +148,78 @@ static void a_waiter_does_not_shorten_a_lease(void **state)
 
 /* --- the lease time --- */
 
-/* The term's age grows by a quarter from one entry to the next. */
-static void the_lease_time_is_stored_ever_more_rarely(void **state)
+/* Returns what the next leader would give the lease if all nodes crashed now. */
+static uint64_t left_after_crash(uint64_t lease)
 {
-    (void)state;
+    struct lease_clock *clock = lease_clock_new(HEARTBEAT_MS);
+    lease_clock_start_leading(clock, world.leader.rows, &world.arena, world.leader.leader.term + 1, 1);
+    uint64_t left_ms = lease_clock_remaining(clock, lease, 1);
+    lease_clock_free(clock);
+    return left_ms;
+}
+
+/* The term's age grows by a quarter from one entry to the next. */
+static void check_aging(uint64_t lease, uint64_t ttl_ms)
+{
     enum { AGE_MS = 30000 };
     const struct node *node = &world.leader;
-    uint64_t lease = run_command("kv.put", "key=a value=b ttl=7d");
     run_heard(AGE_MS);
-    assert_true(lease_is_dormant(node->rows, lease));
     uint64_t index = node->apply.index;
     for (uint64_t age_ms = AGE_MS; age_ms < 2 * (uint64_t)AGE_MS; age_ms += TURN_MS) {
-        assert_true(lease_stored_time_ms(node->rows) + 2 * (uint64_t)HEARTBEAT_MS >= age_ms - age_ms / 5);
+        uint64_t left_ms = lease_clock_remaining(node->leases, lease, node->now_ms);
+        assert_in_range(left_ms, ttl_ms - age_ms - HEARTBEAT_MS, ttl_ms - age_ms + HEARTBEAT_MS);
+        assert_in_range(left_after_crash(lease), left_ms, left_ms + age_ms / 5 + HEARTBEAT_MS);
         run_heard(TURN_MS);
     }
     assert_in_range(node->apply.index - index, 3, 4);
+}
+
+static void the_lease_time_is_stored_ever_more_rarely(void **state)
+{
+    (void)state;
+    uint64_t lease = run_command("kv.put", "key=a value=b ttl=7d");
+    check_aging(lease, 7 * 24 * (uint64_t)HOUR_MS);
+    assert_true(lease_is_dormant(world.leader.rows, lease));
+}
+
+static void a_crash_loses_a_fifth_of_a_grants_age(void **state)
+{
+    (void)state;
+    uint64_t lease = run_command("lock.acquire", "name=a ttl=1h");
+    check_aging(lease, HOUR_MS);
+    assert_false(lease_is_dormant(world.leader.rows, lease));
+}
+
+static void a_crash_loses_a_fifth_of_a_named_leases_age(void **state)
+{
+    (void)state;
+    check_aging(run_command("lease.create", "ttl=1h"), HOUR_MS);
+}
+
+/* A dormant lease would need an entry for each 1% of its remaining time. */
+static void a_key_costs_few_entries_in_a_young_term(void **state)
+{
+    (void)state;
+    uint64_t lease = run_command("kv.put", "key=a value=b ttl=2m"), index = world.leader.apply.index;
+    run_heard(119000);
+    assert_true(exists(lease));
+    assert_in_range(world.leader.apply.index - index, 1, 30);
+}
+
+static void regular_renewals_need_no_entry_until_they_end(void **state)
+{
+    (void)state;
+    struct node *node = &world.leader;
+    uint64_t lease = run_command("lease.create", "ttl=1h"), index = node->apply.index;
+    for (int i = 0; i < 50; i++) {
+        run_heard(400);
+        assert_false(lease_clock_hear(node->leases, lease, node->now_ms));
+        assert_true(lease_clock_renew(node->leases, lease, node->now_ms));
+    }
+    assert_int_equal(node->apply.index, index);
+    assert_int_equal(left_after_crash(lease), HOUR_MS);
+    run_heard(20000);
+    assert_in_range(left_after_crash(lease), HOUR_MS - 20000, HOUR_MS - 20000 + 40000 / 5 + HEARTBEAT_MS);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, tear_down)
@@ -155,7 +233,12 @@ int main(void)
                                         tear_down),
         TEST(grants_with_waiters_overtake_other_grants),
         TEST(a_waiter_does_not_shorten_a_lease),
-        TEST(the_lease_time_is_stored_ever_more_rarely),
+        TEST(claims_runs_and_members_with_waiters_overtake_other_grants),
+        cmocka_unit_test_setup_teardown(the_lease_time_is_stored_ever_more_rarely, set_up_dormant, tear_down),
+        TEST(a_crash_loses_a_fifth_of_a_grants_age),
+        TEST(a_crash_loses_a_fifth_of_a_named_leases_age),
+        TEST(a_key_costs_few_entries_in_a_young_term),
+        TEST(regular_renewals_need_no_entry_until_they_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

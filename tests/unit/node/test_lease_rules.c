@@ -33,7 +33,7 @@ static uint64_t touch(uint64_t lease)
 static void checkpoint(uint64_t lease, uint64_t generation)
 {
     struct lease_silent_item item = {lease, generation, TTL_MS / 4};
-    commit(operation_lease_silent, &(struct lease_silent_args){world.leader.leader.term, {&item, 1}});
+    commit(operation_lease_silent, &(struct lease_silent_args){world.leader.leader.term, {&item, 1}, 0});
 }
 
 static void expire(uint64_t lease, uint64_t generation)
