@@ -344,7 +344,7 @@ size_t lease_clock_long(struct lease_clock *clock, uint64_t now_ms, uint64_t lea
     for (size_t left = thresholds.loaded_leases; left && count < max && *place < clock->leases.capacity;
          left--) {
         struct timed_lease *timed = clock->leases.slots[(*place)++].value;
-        if (timed && !timed->aging && is_long_and_idle(timed, now_ms, least_ms))
+        if (timed && !timed->aging && !timed->candidate && is_long_and_idle(timed, now_ms, least_ms))
             items[count++] = checkpoint(clock, timed, now_ms);
     }
     if (*place >= clock->leases.capacity) *place = SIZE_MAX;
