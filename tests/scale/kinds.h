@@ -12,7 +12,6 @@ struct kind {
     const char *first_operation, *first_arguments;
     size_t
         limit; /* The most objects that these small nodes must accept, or 0 if only the disk limits them. */
-    size_t least; /* Below this count, the tables that keep their peak size outweigh the allowed noise. */
     void (*adjust)(struct call *call, size_t number); /* Adds what JSON cannot express. May be NULL. */
 };
 

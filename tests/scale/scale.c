@@ -92,7 +92,6 @@ static bool scales(const struct kind *kind, size_t count)
         few = mmap(NULL, sizeof *few * 2 * PHASES, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(few != MAP_FAILED);
     struct cost *many = few + PHASES;
-    count = larger(count, kind->least);
     if (kind->limit) count = lesser(count, kind->limit);
     if (!measure(kind, count / 10, count, few) || !measure(kind, count, count, many)) return false;
     bool holds = true;
