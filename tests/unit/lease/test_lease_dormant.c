@@ -296,7 +296,6 @@ static size_t record_ages(void)
 {
     struct lease_silent_item items[MANY];
     size_t count = 0;
-    thresholds.resident_leases = MANY;
     for (size_t place = 0; place != SIZE_MAX;)
         count += lease_clock_long(leases, now_ms, 1, &place, items + count, MANY - count);
     operation_lease_silent->apply(
@@ -308,6 +307,7 @@ static size_t record_ages(void)
 static void one_checkpoint_lets_a_lease_age_under_every_leader(void **state)
 {
     (void)state;
+    thresholds.resident_leases = MANY;
     uint64_t lease = create();
     for (uint64_t crashes = 1; crashes <= 5; crashes++) {
         now_ms += 3000;
@@ -328,6 +328,7 @@ static void one_checkpoint_lets_a_lease_age_under_every_leader(void **state)
 static void the_margin_of_an_aging_lease_passes_once(void **state)
 {
     (void)state;
+    thresholds.resident_leases = MANY;
     uint64_t lease = create();
     now_ms += 1000;
     record_ages();
@@ -343,6 +344,7 @@ static void the_margin_of_an_aging_lease_passes_once(void **state)
 static void a_restore_gives_an_aging_lease_its_full_ttl(void **state)
 {
     (void)state;
+    thresholds.resident_leases = MANY;
     uint64_t lease = create();
     now_ms += 3000;
     record_ages();
