@@ -178,7 +178,7 @@ static void the_lease_time_is_stored_ever_more_rarely(void **state)
 {
     (void)state;
     uint64_t lease = run_command("kv.put", "key=a value=b ttl=7d");
-    check_aging(lease, 7 * 24 * (uint64_t)HOUR_MS);
+    check_aging(lease, (uint64_t)HOUR_MS * 24 * 7);
     assert_true(lease_is_dormant(world.leader.rows, lease));
 }
 
