@@ -2,6 +2,7 @@
 
 import { Problem, asProblem, curl, hex, parse, send } from "./api.js";
 import { h, render, visible } from "./dom.js";
+import { input } from "./field.js";
 import { code } from "./format.js";
 import { identity } from "./identity.js";
 import { banner, problem } from "./layout.js";
@@ -9,18 +10,9 @@ import { health, refresh } from "./store.js";
 
 /** @import {Call, Json} from "./api.js" */
 /** @import {Content} from "./dom.js" */
+/** @import {Field} from "./field.js" */
 /** @import {Obstacle} from "./rights.js" */
 /** @typedef {{[name: string]: string}} Values */
-/**
- * @typedef {object} Field
- * @property {string} name
- * @property {string} label
- * @property {string} [value]
- * @property {string} [hint]
- * @property {string[]} [choices]
- * @property {boolean} [multiline]
- * @property {boolean} [required]
- */
 /**
  * @typedef {object} Dialog
  * @property {string} title Names the object.
@@ -61,17 +53,6 @@ const ignoreRepeatedClick = (/** @type {MouseEvent} */ event) => {
 };
 
 const randomKey = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), hex).join("");
-
-/** @type {(field: Field, disabled?: boolean) => Content} */
-function input({ name, label, value, hint, choices, multiline, required }, disabled) {
-  const common = { name, id: `field-${name}`, required, disabled, "aria-describedby": hint && `hint-${name}`, spellcheck: "false" };
-  const control = choices
-    ? h("select", common, choices.map((choice) => h("option", { value: choice, selected: choice === value }, choice)))
-    : multiline
-      ? h("textarea", { ...common, rows: 8 }, value)
-      : h("input", { ...common, value, autocomplete: "off" });
-  return h("div.field", {}, h("label", { for: common.id }, label), control, hint ? h("small", { id: `hint-${name}` }, hint) : null);
-}
 
 /** @type {(build: () => Call) => Content} */
 function command(build) {

@@ -23,7 +23,7 @@ export const openAccessWarning = () =>
     "Any client that reaches a node can do everything. Start the nodes with ", h("code", {}, "--admin-token-file"), " to turn it on.",
   ]);
 
-/** @type {(rules: Json[]) => import("../dialog.js").Field} */
+/** @type {(rules: Json[]) => import("../field.js").Field} */
 const rulesField = (rules) => ({
   name: "rules", label: "Rules (JSON)", multiline: true, hint: "The rights are read, use, manage and operate.",
   value: `[\n${rules.map((rule) => `  ${JSON.stringify(rule)}`).join(",\n")}\n]`,

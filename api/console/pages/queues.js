@@ -1,33 +1,29 @@
 // The list of queues, and the page of one queue.
 
-import { asProblem, at, send } from "../api.js";
-import { action, destructiveAction, typedJson } from "../dialog.js";
+import { at } from "../api.js";
+import { action, typedJson } from "../dialog.js";
 import { h } from "../dom.js";
-import { NONE, badge, brief, count, duration, name, now, number, plural, time } from "../format.js";
+import { NONE, badge, count, duration, name, now, number, time } from "../format.js";
 import { identity } from "../identity.js";
 import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
 import { plot } from "../plot.js";
 import { lacks } from "../rights.js";
-import { changed, href, route } from "../route.js";
+import { href, route } from "../route.js";
 import { editSettings } from "../settings.js";
 import { ROUND_MS, read } from "../store.js";
-import { ID_WIDTH, PAGE_SIZE, capped, paged, table } from "../table.js";
-import { runNow, task, taskLink } from "./task.js";
+import { PAGE_SIZE, capped, paged, table } from "../table.js";
+import { task } from "./task.js";
+import { tasksPanel } from "./task_list.js";
 
-/** @import {Call, Json} from "../api.js" */
+/** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
 
-const STATES = ["ready", "claimed", "scheduled", "blocked", "done", "dead", "cancelled", "expired"];
 const MINUTE = 60_000;
 const PLOTTED_MS = 15 * MINUTE;
-const BATCH = 1000;
 const UNSET_RETAIN_DEAD_MS = 14 * 24 * 60 * MINUTE;
 
 /** A queue is behind if its oldest ready task has waited this long. */
 export const BEHIND_MS = 30_000;
-
-/** @type {(word: string) => string} */
-const capitalized = (word) => word[0].toUpperCase() + word.slice(1);
 
 /** @type {(queue: Json) => Content} */
 const status = (queue) => badge(queue.paused ? "paused" : queue.draining ? "draining" : "active");
@@ -79,91 +75,6 @@ function actions(queue) {
     !queue.paused && simple("Pause", "Workers receive no more tasks. Running tasks continue, and producers can still enqueue."),
     !queue.draining && simple("Drain", "The queue rejects new tasks. Workers finish the tasks that it already has."),
   ];
-}
-
-/**
- * Repeats a bulk call until it has processed `total` tasks, which is the number that the user confirmed, or the dialog is closed.
- * @type {(field: string, total: number) => (call: Call, isOpen: () => boolean) => Promise<Json>}
- */
-function inBatches(field, total) {
-  const sum = { done: 0, kept: 0, cursor: null, batch: 0 }; // A retry after an error continues with the batch that failed.
-  const fail = (/** @type {unknown} */ error) => {
-    throw Object.assign(asProblem(error), { progress: sum.done ? `Earlier requests have already ${field} ${plural(sum.done, "task")}.` : "" });
-  };
-  return async (call, isOpen) => {
-    for (let more = true; more && sum.done < total && isOpen(); sum.batch++) {
-      const query = { ...call.query, limit: Math.min(BATCH, total - sum.done), cursor: sum.cursor };
-      const { data } = await send({ ...call, query, idempotencyKey: `${call.idempotencyKey}-${sum.batch}` }).catch(fail);
-      Object.assign(sum, { done: sum.done + data[field], kept: sum.kept + data.kept, cursor: data.cursor });
-      more = data.more;
-    }
-    return sum;
-  };
-}
-
-/** @type {(queue: Json, state: string) => Content} */
-function bulkActions(queue, state) {
-  const [path, url, total] = [`/queues/${queue.queue}`, at`queues/${queue.queue}`, queue[state]];
-  const scope = `${plural(total, `${state} task`)} in ${queue.queue}`;
-  const query = { state, limit: Math.min(BATCH, total) };
-  /** @type {(verb: string) => (sum: Json) => Content} */
-  const report = (verb) => ({ done, kept }) => `${verb} ${plural(done, "task")}.${kept ? ` Skipped ${plural(kept, "task")}.` : ""}`;
-  return total > 0 && [
-    state === "dead" && action("Redrive", lacks("manage", path), () => ({
-      title: `Redrive ${scope}`,
-      text: "The tasks become ready again, with a new retry budget.",
-      call: () => ({ path: `${url}/redrive`, query }),
-      perform: inBatches("redriven", total),
-      result: report("Redrove"),
-    })),
-    destructiveAction("Purge", lacks("manage", path), () => ({
-      title: `Purge ${scope}`,
-      text: `This deletes up to ${plural(total, "task")} that are ${state} when you confirm. It cannot be undone.`,
-      typed: queue.queue,
-      call: () => ({ path: `${url}/purge`, query }),
-      perform: inBatches("purged", total),
-      result: report("Purged"),
-    })),
-  ];
-}
-
-/** @type {(queue: string, state: string) => import("../table.js").Column[]} */
-const taskColumns = (queue, state) => [
-  ["Task", ID_WIDTH, (item) => taskLink(queue, item.id)],
-  state === "scheduled" ? ["Due", 130, (item) => time(item.not_before)] : ["Since", 130, (item) => time(item.since)],
-  ["Attempts", 100, (item) => count(item.attempts), "number", (item) => item.attempts],
-  ["Last error", 0, (item) => brief(item.error ?? item.cancel_reason ?? item.dead_reason)],
-  ["Payload", 0, (item) => brief(item.payload)],
-  state === "scheduled" ? ["Actions", 110, (item) => runNow(queue, item), "actions"] : ["Worker", 140, (item) => name(item.worker)],
-];
-
-const ERROR_IN_URL_MAX = 1024; // The link of a longer error leads to an example instead of a filtered list.
-
-/** @type {(data: Json) => Content} */
-const errorGroups = ({ errors = [], tasks, cursor }) => [
-  cursor && note("These counts cover only some of the tasks. The next page counts further ones."),
-  table(errors, (row) => row.error, [
-    ["Error", 0, ({ error, id }) => h("a", {
-      href: error.length > ERROR_IN_URL_MAX ? href(at`queues/${tasks[0].queue}/tasks/${id}`) : changed({ order: null, error }),
-    }, brief(error)), "wrap"],
-    ["Tasks", 100, (row) => count(row.count), "number"],
-  ], "None of these tasks has an error."),
-];
-
-/** @type {(queue: Json) => Content} */
-function tasksPanel(queue) {
-  const { key, group, search, error, order = "newest", state = "ready" } = route().query;
-  const labels = STATES.map((word) => [word, [`${capitalized(word)} `, count(queue[word], word === "dead" ? "bad" : undefined)]]);
-  const [isFiltered, by_error] = [Boolean(key || group || search || error), order === "error" || null];
-  const query = { state, key, group, search, error, by_error, payload: !by_error, order: order === "newest" ? order : null };
-  const rows = paged(at`queues/${queue.queue}/tasks`, query, by_error ? errorGroups : ({ tasks }) =>
-    table(tasks, (item) => item.id, taskColumns(queue.queue, state), isFiltered ? `No ${state} task matches the filters.` : `No task is ${state}.`),
-  );
-  const filters = [filter("search", "Search the tasks"), filter("key", "Deduplication key"), filter("group", "Task group")];
-  // Bulk actions would ignore the filters, so they are offered only for an unfiltered list.
-  const tools = [filters, Boolean(error) && filter("error", "Exact error"), !isFiltered && bulkActions(queue, state)];
-  const orders = tabs("order", order, { newest: "Newest", oldest: "Oldest", error: "By error" });
-  return panel("Tasks", [h("div.split", {}, tabs("state", state, Object.fromEntries(labels)), orders), rows], tools);
 }
 
 /** @type {(queue: Json) => Content} */
