@@ -68,6 +68,7 @@ def test_an_outage_is_recorded_once_across_leaders_and_doctor_needs_no_quorum(tm
         view = wait_problem(cluster, "n1", "member_down", "n3")
         (dead,) = [member for member in view["members"] if member["name"] == "n3"]
         assert view["status"] != "healthy" and dead["down_since"] and dead["disk"] is None
+        assert 0 < dead["lag"] < 10**6  # The new leader does not know its position, and indexes begin near 10^12.
         wait_metric(cluster["n1"], 'coordd_problems{code="member_down",severity="warning"} 1')
         cluster.launch("n3")
         until(lambda: [each["reason"] for each in outages(cluster)][-2:] == ["up", "down"], "the return is recorded", pause_s=0.1)
@@ -76,7 +77,8 @@ def test_an_outage_is_recorded_once_across_leaders_and_doctor_needs_no_quorum(tm
 
         cluster.kill9("n1", "n2")
         wait_problem(cluster, "n3", "no_leader", None)
-        wait_problem(cluster, "n3", "member_down", "n1", "n2")
+        view = wait_problem(cluster, "n3", "member_down", "n1", "n2")
+        assert [0 < member["lag"] < 10**6 for member in view["members"]] == [True, True, False]
         done = command(nodes, "doctor", "--bundle", tmp_path / "report.tar")
         assert done.returncode == 1 and "label: production (eu)\nstatus: failing\ncritical: " in done.stdout
         assert "1 of 3 voters" in done.stdout and "what to do: Start or reconnect" in done.stdout

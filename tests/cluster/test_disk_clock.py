@@ -49,7 +49,7 @@ def test_a_full_disk_of_one_node_stops_nobody_else(tmp_path, small_disk, whose):
         assert cluster["n2"].process.poll() is None, cluster["n2"].log_text()
         os.remove(small_disk / "filler")
         cluster.wait_ready()
-        until(lambda: cluster.member("n2")["lag"] < 100, "it catches up")
+        until(lambda: cluster.is_near_leader("n2"), "it catches up")
         until(lambda: grow(["n2"]) == 201, "it takes part")
         for name in cluster.nodes:
             for lock, token in list(tokens.items())[::20]:

@@ -223,7 +223,7 @@ def test_a_member_that_is_far_behind_gets_a_snapshot(tmp_path, how):
             else:
                 cluster.restart(late)
             load.goes_on()
-        until(lambda: cluster.member(late)["lag"] < 100, "it has caught up")
+        until(lambda: cluster.is_near_leader(late), "it has caught up")
         until(lambda: role(cluster, late) in ("follower", "leader"), "it votes")
         assert "installed a snapshot" in cluster[late].log_text()
         some = dict(list(while_away.items())[::10])

@@ -188,7 +188,7 @@ def test_answers_come_with_a_snapshot(tmp_path):
         assert (early[0], first[0]) == (201, 201)
         write_much(cluster, [leader], 16, "away")
         cluster.restart(late)
-        until(lambda: cluster.member(late)["lag"] < 100, "it has caught up")
+        until(lambda: cluster.is_near_leader(late), "it has caught up")
         assert "installed a snapshot" in cluster[late].log_text()
         for key, answer in (("early", early), ("away", first)):
             again = repeated(cluster, late, key, "PUT", f"/v1/kv/{key}", b"1")

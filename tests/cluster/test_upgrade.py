@@ -114,7 +114,7 @@ def test_states_go_from_version_to_version(tmp_path):
             cluster.make_leader(leader)
             written = write_much(cluster, [leader], 16, f"{leader}-writes-without-{late}")
             run(program, lambda: cluster.restart(late))
-            until(lambda: cluster.member(late)["lag"] < 100, "it has caught up", pause_s=0.01)
+            until(lambda: cluster.is_near_leader(late), "it has caught up", pause_s=0.01)
             assert "installed a snapshot" in cluster[late].log_text()
             has_all(cluster, late, dict(list(written.items())[::10]))
 

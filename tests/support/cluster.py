@@ -241,6 +241,11 @@ class Cluster:
         found = [m for m in view["members"] if m["name"] == name] if view else []
         return found[0] if found else None
 
+    def is_near_leader(self, name: str) -> bool:
+        """A member whose position the leader does not know yet can have a small lag too."""
+        member = self.member(name)
+        return member["match_index"] > 0 and member["lag"] < 100
+
     def logs(self, lines=25):
         return "\n".join(f"--- {name}\n" + "\n".join(node.log_text().splitlines()[-lines:])
                          for name, node in self.nodes.items() if node.log.exists())
