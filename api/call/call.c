@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/resource.h"
 #include "coord/access/metrics_access.h"
+#include "coord/journal/journal.h"
 #include "coord/codec/record_bounds.h"
 #include "coord/grant/grant.h"
 #include "coord/primitive/backup.h"
@@ -214,7 +215,8 @@ static bool prepare_operation(struct exchange *exchange, struct call *call, cons
     if (!is_within_bounds(call, problem)) return false;
     if (operation->flags & OPERATION_WAITS)
         call->request.wait_ms = operation_wait_ms(operation, call->request.args);
-    if (operation_has_audited(operation, call->request.args)) {
+    bool has_reason = operation->kind == OPERATION_COMMAND && journal_is_reason(info->reason);
+    if (has_reason || operation_has_audited(operation, call->request.args)) {
         struct slice address = connection->protocol->address(connection, &call->arena);
         call->request.caller =
             caller_for_audit(call->request.caller, info->trace, info->reason, address, &call->arena);

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/journal/journal.h"
 
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
@@ -211,6 +212,7 @@ const struct caller *caller_for_audit(const struct caller *caller, struct slice 
     copy->request = trace_id_of(trace, arena);
     if (!copy->request.size) copy->request = random_text(16, "", arena);
     if (reason.size) copy->reason = reason_of(reason, arena);
+    if (!journal_is_reason(copy->reason)) copy->reason = (struct slice){0};
     return copy;
 }
 

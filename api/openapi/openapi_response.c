@@ -38,13 +38,6 @@ static void header(struct json *json, bool present, const char *name)
 
 /* --- successes --- */
 
-static bool can_be_audited(const struct operation *operation)
-{
-    for (size_t i = 0; i < operation->args->field_count; i++)
-        if (operation->args->fields[i].type == FIELD_OPERATIONS) return true;
-    return operation_is_audited(operation) || operation->manages;
-}
-
 /* This follows reply_to_call. The headers that any response can have are described once, in base.json. */
 static void success_headers(struct json *json, const struct route *route)
 {
@@ -64,7 +57,7 @@ static void success_headers(struct json *json, const struct route *route)
     header(json, operation->kind == OPERATION_QUERY, "Coord-Age-Ms");
     header(json, operation->kind == OPERATION_RENEWAL, "Coord-Renewal-Batch");
     header(json, operation->kind == OPERATION_COMMAND, "Idempotency-Replayed");
-    header(json, can_be_audited(operation), "Coord-Request-Id");
+    header(json, operation->kind == OPERATION_COMMAND || operation_is_audited(operation), "Coord-Request-Id");
     json_close(json, '}');
 }
 

@@ -1,5 +1,5 @@
 /* The journal records events of the cluster itself, and the audit trail of the actions that need `manage`
- * or `operate`. GET /v1/events lists it. Changes of objects are in the event history instead (event.h).
+ * or `operate`, or that have a reason. GET /v1/events lists it. Changes of objects are in the event history instead (event.h).
  * journal_rows.h describes the rows, and how long entries are kept.
  *
  * Below cluster feature level 3 there is no journal, and added entries are discarded. */
@@ -46,6 +46,16 @@ void journal_access_enabled(struct apply *apply);
  * the fields of levels above `level`. */
 struct slice journal_arguments(struct arena *arena, uint64_t level, const struct operation *operation,
                                const void *args);
+/* The same for an ordinary write, whose arguments hold the application's data. It also leaves out bytes, lists
+ * and the fields that allow long strings. */
+struct slice journal_brief_arguments(struct arena *arena, uint64_t level, const struct operation *operation,
+                                     const void *args);
+/* Returns the path of the operation's object in the arena, or of the first one if it names several. */
+struct slice journal_object(struct arena *arena, const struct operation *operation, const void *args);
+/* Whether a text has more than white space and invisible characters. */
+bool journal_is_reason(struct slice text);
+/* Whether the caller's reason makes this operation an action. A transaction is recorded as its parts. */
+bool journal_reason_applies(const struct caller *caller, const struct operation *operation);
 
 /* The command with which a node reports its own events. Its arguments are a struct journal_entry. */
 extern const struct operation *const operation_journal_note;

@@ -8,10 +8,13 @@
 #include "coord/codec/record_field.h"
 #include "coord/calendar/zone.h"
 
+enum { BRIEF_TEXT_MAX = 255 };
+
 struct writer {
     struct json json;
     uint64_t level;
     bool with_json; /* JSON fields are the application's payloads, except in operations on /auth. */
+    bool is_brief;
 };
 
 static void write_record(struct writer *writer, const struct record *record, const void *data);
@@ -98,9 +101,16 @@ static void write_value(struct writer *writer, const struct field *field, const 
                      field->type == FIELD_ZONE ? zone_shown(slice_at(field, data)) : slice_at(field, data));
 }
 
+static bool holds_data(const struct field *field)
+{
+    if (field->type == FIELD_TEXT) return !field->max || field->max > BRIEF_TEXT_MAX;
+    return field->type >= FIELD_JSON;
+}
+
 static bool is_recorded(const struct writer *writer, const struct field *field)
 {
     if ((field->flags & (FIELD_HIDDEN | FIELD_SECRET)) || field->level > writer->level) return false;
+    if (writer->is_brief && holds_data(field)) return false;
     if (field->type == FIELD_JSON) return writer->with_json;
     return field->type != FIELD_OPERATIONS && field->type != FIELD_RESULTS && field->type != FIELD_LEASES;
 }
@@ -120,13 +130,25 @@ static void write_record(struct writer *writer, const struct record *record, con
     json_close(&writer->json, '}');
 }
 
-struct slice journal_arguments(struct arena *arena, uint64_t level, const struct operation *operation,
-                               const void *args)
+static struct slice arguments_text(struct arena *arena, uint64_t level, const struct operation *operation,
+                                   const void *args, bool is_brief)
 {
     struct buffer text = {0};
     bool on_auth = operation->on && slice_starts_with(slice_text(operation->on), SLICE("/auth/"));
-    write_record(&(struct writer){{&text, false}, level, on_auth}, operation->args, args);
+    write_record(&(struct writer){{&text, false}, level, on_auth, is_brief}, operation->args, args);
     struct slice arguments = arena_copy(arena, buffer_slice(&text));
     buffer_free(&text);
     return arguments;
+}
+
+struct slice journal_arguments(struct arena *arena, uint64_t level, const struct operation *operation,
+                               const void *args)
+{
+    return arguments_text(arena, level, operation, args, false);
+}
+
+struct slice journal_brief_arguments(struct arena *arena, uint64_t level, const struct operation *operation,
+                                     const void *args)
+{
+    return arguments_text(arena, level, operation, args, true);
 }

@@ -166,6 +166,23 @@ static void the_largest_policy_is_recorded_whole(void **state)
     }
 }
 
+static void a_reason_makes_a_write_an_action_from_level_11(void **state)
+{
+    struct coord_world *world = *state;
+    world->caller = &(struct caller){.kind = CALLER_ADMIN, .reason = SLICE("why")};
+    for (size_t level = 10; level <= 11; level++) {
+        level_begin(world->rows, level);
+        assert_int_equal(coord_world_do(world, "counter.set", "{\"name\":\"c\",\"value\":1}"), OUTCOME_OK);
+        assert_int_equal(count_entries(world, "admin", "counter.set"), level - 10);
+        coord_world_do(world, "lock.acquire", "{\"name\":\"a\",\"ttl\":\"1h\"}");
+        assert_int_equal(coord_world_do(world, "lock.break", "{\"name\":\"a\",\"reason\":\" \"}"),
+                         OUTCOME_OK);
+        assert_int_equal(coord_world_ask(world, "journal.list", "{\"limit\":1}"), OUTCOME_OK);
+        assert_true(coord_world_says(world, level == 10 ? "\"reason\":\" \"" : "\"reason\":\"why\""));
+    }
+    world->caller = NULL;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +193,7 @@ int main(void)
         COORD_TEST(pages_merge_the_histories_and_end_after_large_entries),
         COORD_TEST(arguments_have_the_rights_but_no_secrets_or_payloads),
         COORD_TEST(the_largest_policy_is_recorded_whole),
+        COORD_TEST(a_reason_makes_a_write_an_action_from_level_11),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

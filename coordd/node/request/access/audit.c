@@ -64,6 +64,14 @@ static void add_fields(struct line *line, const struct record *record, const voi
     }
 }
 
+/* The other fields of an ordinary write hold the application's data. */
+static void add_brief_form(struct line *line, const struct operation_item *item)
+{
+    add_text(line, "path", journal_object(line->arena, item->operation, item->args));
+    add_text(line, "arguments",
+             journal_brief_arguments(line->arena, LEVEL_NEWEST, item->operation, item->args));
+}
+
 /* --- actions --- */
 
 static bool rate_limit_allows(struct audit *audit)
@@ -99,11 +107,14 @@ static void log_action(struct audit *audit, struct call *call, const struct oper
                        const struct operation_result *result)
 {
     struct line line = {.count = 1, .arena = &call->arena};
-    if (!operation_has_audited(item->operation, item->args)) return;
-    if (item->operation->may == MAY_PARTS) {
-        log_txn_actions(audit, call, item, result->shape, result->data);
+    bool is_audited = operation_has_audited(item->operation, item->args);
+    if (item->operation == operation_txn) {
+        if (is_audited || call->work.caller->reason.size)
+            log_txn_actions(audit, call, item, result->shape, result->data);
         return;
     }
+    bool has_reason = journal_reason_applies(call->work.caller, item->operation);
+    if (!is_audited && !has_reason) return;
     bool privileged = operation_is_privileged(item->operation, item->args, result->detail);
     if (!privileged && !rate_limit_allows(audit)) return;
     add(&line, "operation", item->operation->name);
@@ -116,8 +127,12 @@ static void log_action(struct audit *audit, struct call *call, const struct oper
     if (privileged)
         add_text(&line, "arguments",
                  journal_arguments(line.arena, LEVEL_NEWEST, item->operation, item->args));
-    add_fields(&line, item->operation->args, item->args);
-    add_fields(&line, result->shape, result->data);
+    else if (has_reason)
+        add_brief_form(&line, item);
+    if (is_audited) {
+        add_fields(&line, item->operation->args, item->args);
+        add_fields(&line, result->shape, result->data);
+    }
     if (item->operation->flags & OPERATION_AUDITED) add_text(&line, "detail", result->detail);
     log_pairs(LOG_INFO, ACTION_MESSAGE, line.pairs, line.count);
 }
