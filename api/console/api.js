@@ -10,7 +10,7 @@ import { identity } from "./identity.js";
  * @property {string} path The path below /v1/, with its names already encoded.
  * @property {string} [method]
  * @property {Query} [query]
- * @property {string} [body]
+ * @property {string | Blob} [body]
  * @property {string} [fence]
  * @property {string} [reason]
  * @property {string} [idempotencyKey]
@@ -113,8 +113,7 @@ function printf(text) {
  * @type {(call: Call) => string}
  */
 export function curl(call) {
-  const isLarge = (call.body?.length ?? 0) > INLINE_BODY_MAX;
-  const body = isLarge ? undefined : call.body;
+  const body = typeof call.body === "string" && call.body.length <= INLINE_BODY_MAX ? call.body : undefined;
   const isPiped = UNSAFE_TO_PASTE.test(body ?? "");
   const word = (/** @type {string} */ text) => (UNSAFE_TO_PASTE.test(text) ? `"$(${printf(text)})"` : quote(text));
   return [
@@ -124,7 +123,7 @@ export function curl(call) {
     ...(identity.token ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
     ...headersOf(call).map(([name, value]) => `-H ${word(`${name}: ${value}`)}`),
     ...(body === undefined ? [] : [isPiped ? "--data-binary @-" : `--data-raw ${quote(body)}`]),
-    ...(isLarge ? ["--data-binary @FILE"] : []),
+    ...(call.body !== body ? ["--data-binary @FILE"] : []),
   ].join(" ");
 }
 

@@ -1,8 +1,8 @@
 // Buttons that change something, and the dialog that confirms each change.
 
-import { Problem, asProblem, curl, hex, parse, send } from "./api.js";
+import { Problem, asProblem, bytesOf, curl, hex, parse, send } from "./api.js";
 import { h, render, visible } from "./dom.js";
-import { input } from "./field.js";
+import { editor } from "./field.js";
 import { code } from "./format.js";
 import { identity } from "./identity.js";
 import { banner, problem } from "./layout.js";
@@ -12,7 +12,7 @@ import { health, refresh } from "./store.js";
 /** @import {Content} from "./dom.js" */
 /** @import {Field} from "./field.js" */
 /** @import {Obstacle} from "./rights.js" */
-/** @typedef {{[name: string]: string}} Values */
+/** @typedef {{[name: string]: any}} Values Each value is a string, or a file. */
 /**
  * @typedef {object} Dialog
  * @property {string} title Names the object.
@@ -25,6 +25,10 @@ import { health, refresh } from "./store.js";
  * @property {(call: Call, isOpen: () => boolean) => Promise<Json>} [perform] Replaces the single request, for actions that need several.
  * @property {(data: Json) => Content} [result] Stays on the screen after the action has succeeded.
  */
+
+/** The dialog sends the field of this name to the audit trail. */
+export const REASON = { name: "reason", label: "Reason", hint: "For the audit trail. For example, a ticket number." };
+const REASON_MAX = 255;
 
 const CONFLICT = "The request no longer matches the object, so nothing was done. Close the dialog to see the current state.";
 const UNCERTAIN = "An attempt got no definite response, so the action may have been applied. Submitting it again does not apply it twice.";
@@ -54,6 +58,14 @@ const ignoreRepeatedClick = (/** @type {MouseEvent} */ event) => {
 
 const randomKey = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), hex).join("");
 
+/** @type {(typed: string) => string} */
+function checkedReason(typed) {
+  if (!/[^\s\p{Cc}\p{DI}]/u.test(typed)) throw new Problem(0, "invalid_reason", "The reason contains only white space. Say why you do this.");
+  const reason = typed.replace(/\p{Cc}/gu, " ").trim();
+  if (bytesOf(reason).length > REASON_MAX) throw new Problem(0, "invalid_reason", `The reason is longer than ${REASON_MAX} bytes. Shorten it.`);
+  return reason;
+}
+
 /** @type {(build: () => Call) => Content} */
 function command(build) {
   try {
@@ -66,16 +78,21 @@ function command(build) {
 /** @type {(label: string, destructive: boolean, dialog: Dialog) => void} */
 function show(label, destructive, dialog) {
   const element = document.body.appendChild(document.createElement("dialog"));
-  const fields = [...(dialog.fields ?? [])].map((field) => ({ value: field.choices?.[0] ?? "", ...field }));
-  if (destructive) fields.push({ name: "reason", label: "Reason", value: "", required: true, hint: "For example, a ticket number." });
-  if (dialog.typed) fields.push({ name: "typed", label: `Type ${dialog.typed} to confirm`, value: "", required: true });
-  const values = Object.fromEntries(fields.map(({ name, value }) => [name, value]));
-  const build = () => ({ method: "POST", reason: values.reason, ...dialog.call(values) });
+  const fields = [...(dialog.fields ?? [])];
+  if (destructive) fields.push({ ...REASON, required: true });
+  if (dialog.typed) fields.push({ name: "typed", label: `Type ${dialog.typed} to confirm`, required: true });
+  const editors = new Map(fields.map((field) => [field.name, editor(field)]));
+  const values = Object.fromEntries([...editors].map(([name, { value }]) => [name, value()]));
+  function build() {
+    const reason = values.reason && checkedReason(values.reason);
+    return { method: "POST", reason, ...dialog.call({ ...values, reason }) };
+  }
   /** @type {{key: string, busy?: boolean, uncertain?: boolean, error?: Problem, result?: Content}} */
   const state = { key: randomKey() };
 
   const oninput = (/** @type {{target: HTMLInputElement}} */ { target }) => {
-    values[target.name] = target.value;
+    editors.get(target.name)?.read(target);
+    values[target.name] = editors.get(target.name)?.value();
     state.key = randomKey();
     draw();
   };
@@ -111,7 +128,7 @@ function show(label, destructive, dialog) {
     const form = [
       dialog.text ? h("div.text", {}, dialog.text) : null,
       dialog.condition ? banner("warn", "This request may be denied.", dialog.condition) : null,
-      h("div.fields", { class: fields.length > 6 && "many" }, fields.map((field) => input(field, isSent))),
+      h("div.fields", { class: fields.length > 6 && "many" }, [...editors.values()].map((each) => each.draw(isSent))),
       h("div.field", {}, h("span", {}, "Equivalent command"), command(build)),
       h("div", { role: "alert" }, state.error ? [problem(state.error), advice && h("p", {}, advice)] : null),
     ];
@@ -168,6 +185,20 @@ export function ifUnchanged(path, shown, select) {
     if (data.succeeded === false) throw changed();
     return data;
   };
+}
+
+/**
+ * A `perform` function for a PUT that would also replace an object, and has no parameter to prevent that.
+ * @type {(call: Call) => Promise<Json>}
+ */
+export async function ifAbsent(call) {
+  try {
+    await send({ path: call.path });
+  } catch (error) {
+    if (!asProblem(error).code.endsWith("_not_found")) throw error;
+    return (await send(call)).data;
+  }
+  throw new Problem(0, "exists", "This name is already in use. Choose another name, or edit the existing object.");
 }
 
 /**

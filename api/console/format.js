@@ -14,6 +14,9 @@ const TONES = {
   accent: /^(leader|held|claimed|running|preparing)$/,
 };
 
+/** @type {Intl.DateTimeFormatOptions} */
+const ZONED = { weekday: "short", year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", timeZoneName: "short" };
+
 export const NONE = h("span.muted", {}, "–");
 
 /**
@@ -63,6 +66,21 @@ const utc = (iso) => iso.slice(0, 19).replace("T", " ");
 /** @type {(iso: string) => Content} */
 export const utcTime = (iso) => h("span", { title: String(new Date(iso)) }, utc(iso));
 
+/**
+ * Shows a time in a schedule's zone. If the browser does not know that zone, such as a POSIX rule, the time is in UTC and says so.
+ * @type {(iso: string | null, zone: string) => Content}
+ */
+export function zonedTime(iso, zone) {
+  if (!iso) return NONE;
+  const [, sign, hours, minutes = "00"] = /^(?:UTC|GMT)?([+-])(\d\d?)(?::?(\d\d))?$/.exec(zone) ?? [];
+  const inZone = (/** @type {string} */ timeZone) => new Date(iso).toLocaleString("en-GB", { ...ZONED, timeZone });
+  try {
+    return inZone(sign ? `${sign}${hours.padStart(2, "0")}:${minutes}` : zone);
+  } catch {
+    return inZone("UTC");
+  }
+}
+
 export const now = () => Date.now() + node.skew;
 
 /**
@@ -91,6 +109,13 @@ async function copy(value, event) {
   // Browsers offer the clipboard only over HTTPS and on localhost. Elsewhere the text is selected instead.
   getSelection()?.selectAllChildren(/** @type {Element} */ (button.previousElementSibling));
   await navigator.clipboard?.writeText(value).catch(() => {});
+}
+
+/** @type {(fileName: string, parts: BlobPart[]) => void} */
+export function download(fileName, parts) {
+  const url = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href: url, download: fileName }).click();
+  URL.revokeObjectURL(url);
 }
 
 /** @type {(value: string) => Content} */

@@ -41,6 +41,9 @@ export const note = (...content) => h("p.note", {}, content);
 /** @type {(tone: string, title: string, ...content: Content[]) => Content} */
 export const banner = (tone, title, ...content) => h("p.banner", { key: title, class: tone }, h("strong", {}, title), " ", content);
 
+/** The server puts commands between backticks. @type {(sentence: string) => Content} */
+export const withCommands = (sentence) => sentence.split("`").map((part, index) => (index % 2 ? h("code", {}, part) : part));
+
 /** @type {(error: Problem) => Content} */
 export const problem = (error) =>
   h("p.problem", { class: error.status === 403 ? "forbidden" : "bad" }, h("code", {}, error.code), " ", error.message);

@@ -3,10 +3,10 @@
 import { asProblem, node } from "./api.js";
 import { closeDialog } from "./dialog.js";
 import { h, render } from "./dom.js";
-import { duration } from "./format.js";
+import { code, duration } from "./format.js";
 import { identity, resetIdentity, storeToken } from "./identity.js";
 import { jumpBox } from "./jump.js";
-import { banner, heading, note, problem } from "./layout.js";
+import { banner, heading, note, problem, withCommands } from "./layout.js";
 import { access } from "./pages/access.js";
 import { clients } from "./pages/clients.js";
 import { elections } from "./pages/elections.js";
@@ -92,6 +92,8 @@ function signIn() {
     h("div.field", {}, h("label", { for: "token" }, "Access token"), h("input", attributes)),
     identity.rejection ? h("div", { role: "alert" }, problem(identity.rejection)) : null,
     h("button.primary", {}, "Sign in"),
+    h("p.muted", {}, withCommands("On a new cluster, use the admin token from the node's `--admin-token-file`. With Docker Compose, this prints it:")),
+    code("docker compose -f deploy/docker-compose.yml exec n1 cat /etc/coordd/admin-token"),
   );
 }
 
@@ -101,6 +103,7 @@ function currentPage() {
   const me = read("auth/me");
   const hasNoRights = me.data && !me.data.all && !me.data.rules.length && !identity.token;
   if (first === "sign-in" || identity.rejection || me.error?.status === 401 || hasNoRights) return signIn();
+  if (me.error?.code === "starting") return [heading("This node is not serving yet"), banner("warn", "The node reports:", withCommands(me.error.message), ".")];
   if (!me.time) return h("p.note.loading", {}, "Loading…");
   const page = PAGES.find(([path]) => path === first)?.[2];
   try {

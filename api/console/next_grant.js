@@ -8,7 +8,7 @@ import { read } from "./store.js";
 /** @import {Content} from "./dom.js" */
 
 const LEVEL = 11;
-const NOW = "Immediately";
+const NOW = "Immediately: the holder is dead";
 const FIELD = {
   name: "next",
   label: "Next grant",
@@ -24,7 +24,7 @@ export const assumeDead = ({ next }) => (next ? { assume_dead: next === NOW } : 
 
 /** @type {(response: Json) => Content} */
 export const waitNotice = (response) =>
-  response?.next_grant_in_ms && ["The next grant waits until the former holder has stopped, for at most ", duration(response.next_grant_in_ms), "."];
+  response?.next_grant_in_ms > 0 && ["The next grant waits until the former holder has stopped, for at most ", duration(response.next_grant_in_ms), "."];
 
 /** @type {(object: Json) => {[label: string]: Content}} */
 export const waitFact = ({ next_grant_in_ms }) => (next_grant_in_ms ? { "Waiting for the former holder": ["up to ", duration(next_grant_in_ms)] } : {});

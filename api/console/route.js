@@ -22,10 +22,15 @@ export function route() {
 export const href = (path, query) => `#/${withQuery(path, query)}`;
 
 /**
- * Returns the current route with some parameters changed. A change returns to the first page of a list.
- * @type {(changes: Query) => string}
+ * Returns the current route with some parameters changed. A change returns to the first page of every list, or only of the list
+ * whose cursor is named.
+ * @type {(changes: Query, cursor?: string) => string}
  */
-export const changed = (changes) => href(route().path, { ...route().query, cursor: null, cursor64: null, ...changes });
+export function changed(changes, cursor) {
+  const { path, query } = route();
+  const kept = Object.entries(query).filter(([name]) => !new RegExp(`^${cursor ?? "(.*_)?cursor"}(64)?$`).test(name));
+  return href(path, { ...Object.fromEntries(kept), ...changes });
+}
 
 /**
  * Returns the parameter for a value that may be binary. Binary values use base64, and their parameter's name ends in "64".

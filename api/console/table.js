@@ -57,21 +57,22 @@ export function table(rows, key, columns, ifEmpty) {
 }
 
 /**
- * Reads the page of a list that the route selects, and adds links to the first and the next page.
- * @type {(path: string, query: Query, show: (data: Json) => Content) => Content}
+ * Reads the page of a list that the route selects, and adds links to the first and the next page. Each further list on a page
+ * keeps its cursor in a `parameter` of its own, such as "workers_cursor".
+ * @type {(path: string, query: Query, show: (data: Json) => Content, parameter?: string) => Content}
  */
-export function paged(path, query, show) {
-  const cursor = bytesFromRoute("cursor");
-  const first = cursor && h("a.button", { href: changed({}) }, "First page");
+export function paged(path, query, show, parameter = "cursor") {
+  const cursor = bytesFromRoute(parameter);
+  const first = cursor && h("a.button", { href: changed({}, parameter) }, "First page");
   const resource = read(path, { limit: PAGE_SIZE, ...query, cursor });
   const following = resource.data?.cursor;
-  const next = following ? h("a.button", { key: "next", href: changed(bytesParameter("cursor", following)) }, "Next page") : null;
+  const next = following ? h("a.button", { key: "next", href: changed(bytesParameter(parameter, following), parameter) }, "Next page") : null;
   const rows = loaded(resource, (data) => {
     if (Object.values(data).some((value) => Array.isArray(value) && value.length)) return show(data);
     // A filtered request inspects a limited number of objects, so it can return an empty page that is not the last.
     if (next) return note("This page has no match, but the next page may have one.");
     if (cursor) return note("There are no further matches.");
-    const mayHide = "prefix" in query && !readsAll(path, typeof query.prefix === "string" ? query.prefix : "");
+    const mayHide = "prefix" in query && !readsAll(decodeURIComponent(path), typeof query.prefix === "string" ? query.prefix : "");
     return mayHide ? note("There is no match among the objects that you may read.") : show(data);
   });
   return [rows, (first || next) && h("footer.tools", {}, first, next)];

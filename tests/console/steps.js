@@ -10,7 +10,7 @@ export const see = (page, selector, ...texts) =>
 export const panel = (title) => `section[aria-label="${title}"]`;
 
 /** The field with which a dialog declares the holder dead. */
-export const SKIP_WAIT = { "Next grant": "Immediately" };
+export const SKIP_WAIT = { "Next grant": "Immediately: the holder is dead" };
 
 /** The field that confirms a transfer. */
 export const STOPPED = { "Type stopped to confirm": "stopped" };

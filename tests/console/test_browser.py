@@ -13,7 +13,7 @@ import pytest
 from tests.support.authority import Authority
 from tests.support.cluster import STEADY, Cluster, free_ports
 from tests.support.issuer import Issuer
-from tests.support.node import Node, binary
+from tests.support.node import LISTENING, WAITING, Node, binary, until
 from tests.support.npm import npm_install
 from tests.support.small_disk import fill, small_disk  # noqa: F401
 from tests.zookeeper.client import Client
@@ -22,7 +22,7 @@ from tests.zookeeper.wire import Mode, create
 HERE = Path(__file__).resolve().parent
 # The last case of the last module restarts nodes.
 MODULES = ("questions.js", "incidents.js", "actions.js", "races.js", "text.js", "appearance.js", "rights.js", "manual.js",
-           "identities.js", "messages.js", "waits.js", "dialogs.js", "failures.js")
+           "identities.js", "messages.js", "waits.js", "dialogs.js", "everyday.js", "failures.js")
 ADMIN_TOKEN = "the-admin-token-of-the-console-tests"
 
 
@@ -53,6 +53,16 @@ class Stage(contextlib.ExitStack):
         flags = "--tls-cert", str(certificate), "--tls-key", str(key), "--admin-token-file", "admin.token"
         node, issuer = self.enter_context(Node(self.directory, *flags)), Issuer(self.directory)
         return {"base": f"https://127.0.0.1:{node.port}", "issuer": issuer.settings("viewer"), "jwt": issuer.sign()}
+
+    def start_without_init(self) -> str:
+        port, peer_port = free_ports(2)
+        (self.directory / "secret").write_text("the-secret-of-a-cluster-that-is-never-created")
+        (self.directory / "admin.token").write_text(ADMIN_TOKEN)
+        node = Node(self.directory, "--listen", f"127.0.0.1:{port}", "--name", "n1", "--peer-listen", f"127.0.0.1:{peer_port}",
+                    "--initial-cluster", f"n1=127.0.0.1:{peer_port}", "--cluster-secret-file", "secret", "--admin-token-file", "admin.token")
+        self.callback(node.launch().kill9)
+        until(lambda: WAITING in node.log_text() and LISTENING.search(node.log_text()), "the node waits")
+        return f"http://127.0.0.1:{port}"
 
     def hold_znode(self, parent: str, name: str, data: str) -> None:
         client = self.enter_context(Client(self.zookeeper_port, 600_000))

@@ -1,7 +1,7 @@
 // The user's identity, and the policies and access tokens of the cluster.
 
-import { Problem, asProblem, at, send } from "../api.js";
-import { action, destructiveAction, ifUnchanged, typedJson } from "../dialog.js";
+import { at } from "../api.js";
+import { action, destructiveAction, ifAbsent, ifUnchanged, typedJson } from "../dialog.js";
 import { h } from "../dom.js";
 import { badge, brief, code, name, now, text, time } from "../format.js";
 import { banner, empty, facts, filter, heading, loaded, panel, tabs } from "../layout.js";
@@ -89,20 +89,6 @@ const tokens = (prefix) =>
     ], prefix ? "No token has this prefix." : empty("There are no tokens yet. Create a policy, and then a token:", EXAMPLE_TOKEN)),
   );
 
-/**
- * A PUT also replaces a policy, and has no parameter to prevent that.
- * @type {(call: import("../api.js").Call) => Promise<Json>}
- */
-async function createPolicy(call) {
-  try {
-    await send({ path: call.path });
-  } catch (error) {
-    if (asProblem(error).code !== "policy_not_found") throw error;
-    return (await send(call)).data;
-  }
-  throw new Problem(0, "exists", "A policy with this name already exists. To change it, use its Edit button.");
-}
-
 /** @type {() => Content} */
 const creators = () => [
   action("New policy", lacksEverywhere("manage", "/auth/policies/") || lacksEverywhere("read", "/auth/policies/"), () => ({
@@ -110,7 +96,7 @@ const creators = () => [
     text: "If a policy with this name exists, nothing happens.",
     fields: [{ name: "policy", label: "Name", required: true }, rulesField(EXAMPLE_RULES)],
     call: ({ policy, rules }) => putPolicy(policy, rules),
-    perform: createPolicy,
+    perform: ifAbsent,
   })),
   action("New token", lacksEverywhere("manage", "/auth/tokens/"), () => ({
     title: "Create an access token",

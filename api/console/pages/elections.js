@@ -54,7 +54,7 @@ const details = (election) => [
     ["Lease", LEASE_WIDTH, (candidate) => leaseLink(candidate.lease)],
     ["Priority", 120, (candidate) => candidate.priority, "number"],
     ["Value", 0, (candidate) => brief(candidate.value)],
-  ], "No candidate is waiting.")),
+  ], "No candidate is waiting."), election.candidate_count > election.candidates.length && `The first ${election.candidates.length}`),
   historyPanel(election.history, "Leader", "candidate"),
 ];
 

@@ -8,7 +8,7 @@ import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, ob
 import { waitFact } from "../next_grant.js";
 import { lacks, may } from "../rights.js";
 import { href, route } from "../route.js";
-import { editSettings } from "../settings.js";
+import { createObject, deleteObject, editSettings } from "../settings.js";
 import { read } from "../store.js";
 import { PAGE_SIZE, paged, table } from "../table.js";
 
@@ -37,7 +37,7 @@ function list() {
       ["Leader", 0, (group) => name(group.leader)],
     ], prefix ? "No group has this prefix." : empty("There are no groups yet. Join one:", example)),
   );
-  return [heading("Groups"), panel("By name", rows, filter("prefix", "Name prefix"))];
+  return [heading("Groups", createObject("group", { ttl_ms: null, shards: null, leader: false })), panel("By name", rows, filter("prefix", "Name prefix"))];
 }
 
 /** @type {(member: Json) => boolean} */
@@ -96,7 +96,9 @@ const shardCell = ({ number, state, owner, next }) =>
 
 /** @type {(group: string) => Content} */
 const shardsPanel = (group) =>
-  panel("Shards", loaded(read(at`groups/${group}/shards`), ({ shards }) => {
+  panel("Shards", loaded(read(at`groups/${group}/shards`), (data) => {
+    const { shard: wanted } = route().query;
+    const shards = data.shards.filter((/** @type {Json} */ { number, owner }) => !wanted || String(number) === wanted || owner?.startsWith(wanted));
     const unsettled = shards.filter((/** @type {Json} */ shard) => shard.state !== "owned");
     return [
       h("ul.shards", {}, each(shards.slice(0, SHARD_CELLS), shardCell)),
@@ -107,17 +109,17 @@ const shardsPanel = (group) =>
         ["Since", 130, (shard) => time(shard.since)],
         ["Waiting for release by", 0, (shard) => (shard.next_grant_in_ms ? ["its former owner, for up to ", duration(shard.next_grant_in_ms)] : name(shard.owner))],
         ["Next owner", 0, (shard) => name(shard.next)],
-      ], "Every shard has an owner, and none is moving."),
+      ], wanted ? "No free or moving shard matches the filter." : "Every shard has an owner, and none is moving."),
       unsettled.length > PAGE_SIZE && note(`${plural(unsettled.length - PAGE_SIZE, "more shard")} are free or moving.`),
     ];
-  }));
+  }), filter("shard", "Number or owner"));
 
 /** @type {(availability: Json) => Content} */
 const percent = (availability) => ((availability?.percent ?? null) === null ? NONE : `${Math.floor(availability.percent * 100) / 100}%`);
 
 /** @type {(group: string) => Content} */
 const availabilityPanel = (group) =>
-  panel("Availability", loaded(read(at`groups/${group}/history`, { limit: PAGE_SIZE }), ({ members, cursor }) => [
+  panel("Availability", paged(at`groups/${group}/history`, {}, ({ members }) =>
     table(members, (member) => member.id, [
       ["Member", 0, (member) => name(member.id)],
       ["Last hour", 100, (member) => percent(member.last_1h), "number"],
@@ -125,9 +127,7 @@ const availabilityPanel = (group) =>
       ["Last 30 days", 110, (member) => percent(member.last_30d), "number"],
       ["Failures", 90, (member) => count(member.failures, "bad"), "number"],
       ["Longest outage", 130, (member) => duration(member.longest_outage_ms || null), "number"],
-    ], "No member has joined yet."),
-    cursor && note(`These are the first ${PAGE_SIZE} members.`),
-  ]));
+    ], "No member has joined yet."), "history_cursor"));
 
 /** @type {(group: string) => Content} */
 const broadcastsPanel = (group) =>
@@ -149,6 +149,13 @@ const force = (group) =>
     call: () => ({ path: at`groups/${group.group}/force` }),
     perform: ifUnchanged(at`groups/${group.group}`, group, ({ suspect, guarded_since }) => [suspect, guarded_since]),
   }));
+
+/** @type {(group: Json) => Content} */
+function actions(group) {
+  const live = group.alive + group.suspect;
+  const text = live ? `The group is deleted, which ends ${plural(live, "membership")}.` : "The group is deleted with its history, unless a member has joined in the meantime.";
+  return [group.guarded > 0 && force(group), deleteObject("groups", group.group, text, { isInUse: live > 0 })];
+}
 
 /** @type {(group: Json) => Content} */
 const details = (group) => [
@@ -179,5 +186,5 @@ const details = (group) => [
 export function groups(groupName) {
   if (!groupName) return list();
   const resource = read(at`groups/${groupName}`);
-  return [objectHeading([["Groups", "groups"]], groupName, resource.data?.guarded ? force(resource.data) : null), loaded(resource, details)];
+  return [objectHeading([["Groups", "groups"]], groupName, resource.data ? actions(resource.data) : null), loaded(resource, details)];
 }

@@ -3,7 +3,7 @@
 import { Problem, at, bytesOf, hex, parse, send } from "../api.js";
 import { action, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
-import { NONE, code, copyButton, duration, name, number, plural, text } from "../format.js";
+import { NONE, code, copyButton, download, duration, name, number, plural, text } from "../format.js";
 import { identity } from "../identity.js";
 import { decodeKubernetes, isKubernetes, isSecret } from "../kubernetes.js";
 import { empty, facts, filter, heading, loaded, note, panel, tabs } from "../layout.js";
@@ -19,6 +19,11 @@ import { leaseLink } from "./leases.js";
 
 const HEX_BYTES = 65_536;
 const DELETE_LIMIT = 10_000;
+const TTL = { name: "ttl", label: "TTL", hint: "For example, 1h. Leave it empty for a permanent key." };
+const FILE = { name: "file", label: "File", file: true, hint: "Its bytes become the value unchanged, so use it for binary values." };
+
+/** The slice has no media type, which could change how the request is read. @type {(file?: File) => Blob} */
+const contentOf = (file) => file?.slice() ?? new Blob();
 
 addEventListener("hashchange", () => {
   if (text(bytesFromRoute("key")) !== identity.revealed) identity.revealed = "";
@@ -62,8 +67,11 @@ const create = (folder) =>
     title: "Create a key",
     text: "If the key already exists, nothing happens.",
     conflict: "This key already exists, so nothing was done. To change its value, open the key and click Edit.",
-    fields: [{ name: "key", label: "Key", value: folder, required: true }, { name: "value", label: "Value", multiline: true }],
-    call: ({ key, value }) => ({ method: "PUT", path: at`kv/${key}`, query: { if_none_match: true }, body: value }),
+    fields: [{ name: "key", label: "Key", value: folder, required: true }, { name: "value", label: "Value", multiline: true }, FILE, TTL],
+    call({ key, value, file, ttl }) {
+      if (value && file) throw new Problem(0, "two_values", "Either type a value or choose a file, but not both.");
+      return { method: "PUT", path: at`kv/${key}`, query: { if_none_match: true, ttl }, body: file ? contentOf(file) : value };
+    },
   }));
 
 /**
@@ -140,25 +148,33 @@ function formatted(value, format) {
   }
 }
 
+/**
+ * A text box reports every line break as LF. CRLF is restored if the value used it throughout; other values with CR are not editable.
+ * @type {(value: Bytes) => boolean}
+ */
+const isEditable = (value) => typeof value === "string" && !(value.includes("\r") && /\r(?!\n)|(?<!\r)\n/.test(value));
+
 /** @type {(entry: Json) => Content} */
 function actions({ key, value, revision, lease, expires_in_ms }) {
   const [obstacle, url] = [lacks("use", keyPath(key)) || guarded(key), at`kv/${key}`];
-  // A text box reports every line break as LF. CRLF is restored if the value used it throughout; other values with CR are not editable.
-  const usesCrLf = typeof value === "string" && value.includes("\r\n") && !/\r(?!\n)|(?<!\r)\n/.test(value);
-  const editable = typeof value === "string" && (usesCrLf || !value.includes("\r"));
-  const ttl = lease === null && expires_in_ms !== null ? `${Math.max(1, Math.ceil(expires_in_ms / 1000))}s` : "";
+  const usesCrLf = typeof value === "string" && value.includes("\r");
+  const condition = `The key changes only if it is still at revision ${revision}.`;
+  /** @type {(label: string, field: import("../field.js").Field, body: (typed: any) => string | Blob) => Content} */
+  const replace = (label, field, body) =>
+    action(label, obstacle, () => ({
+      title: `Change the value of ${text(key)}`,
+      text: `${condition}${lease ? " It keeps its lease or TTL." : ""}`,
+      fields: [field],
+      call: (typed) => ({ method: "PUT", path: url, query: { if_match: revision, ignore_lease: lease && true }, body: body(typed[field.name]) }),
+    }));
   return [
-    editable && action("Edit", obstacle, () => ({
-      title: `Edit the key ${text(key)}`,
-      text: `The value is saved only if the key is still at revision ${revision}.${lease ? ` It stays attached to the lease ${lease}.` : ""}`,
-      fields: [
-        { name: "value", label: "Value", value, multiline: true },
-        ...(lease ? [] : [{ name: "ttl", label: "TTL", value: ttl, hint: "Leave it empty for a permanent key." }]),
-      ],
-      call: (typed) => ({
-        method: "PUT", path: url, query: { if_match: revision, ignore_lease: lease && true, ttl: typed.ttl },
-        body: usesCrLf ? typed.value.replace(/\r?\n/g, "\r\n") : typed.value,
-      }),
+    isEditable(value) && replace("Edit", { name: "value", label: "Value", value, multiline: true }, (typed) => (usesCrLf ? typed.replaceAll("\n", "\r\n") : typed)),
+    replace("Upload", { ...FILE, required: true }, contentOf),
+    action("Set TTL", obstacle, () => ({
+      title: `Set the TTL of ${text(key)}`,
+      text: `${condition} It keeps its value${lease ? `, and no longer ends with the lease ${lease}` : ""}.`,
+      fields: [{ ...TTL, value: lease ? `${Math.max(1, Math.ceil(expires_in_ms / 1000))}s` : "" }],
+      call: ({ ttl }) => ({ method: "PUT", path: url, query: { if_match: revision, ignore_value: true, ttl } }),
     })),
     destructiveAction("Delete", obstacle, () => ({
       title: `Delete the key ${text(key)}`,
@@ -197,6 +213,7 @@ function page(key) {
     loaded(resource, ({ value, size, version, lease }) => {
       const format = chosen ?? (isKubernetes(value) ? "kubernetes" : typeof value === "string" ? "text" : "hex");
       const formats = { ...(isKubernetes(value) && { kubernetes: "Kubernetes" }), text: "Text", json: "JSON", hex: "Hex" };
+      const isHidden = isSecret(key) && identity.revealed !== text(key);
       return [
         facts({
           Size: plural(size, "byte"),
@@ -206,9 +223,10 @@ function page(key) {
           "Expires in": duration(entry.expires_in_ms),
           "Guarded by": guardLink(key),
         }),
-        panel("Value", isSecret(key) && identity.revealed !== text(key)
+        panel("Value", isHidden
           ? note("The value is hidden because it is a secret. ", h("button", { onclick: reveal }, "Reveal"))
-          : [tabs("format", format, formats), formatted(value, format)]),
+          : [tabs("format", format, formats), formatted(value, format), !isEditable(value) && note("A text box would alter these bytes. To change them, use Upload.")],
+        !isHidden && h("button", { onclick: () => download(text(key), [Uint8Array.from(bytesOf(value))]) }, "Download")),
       ];
     }),
   ];

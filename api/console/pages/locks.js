@@ -1,7 +1,7 @@
 // The list of locks, and the page of one lock.
 
 import { at } from "../api.js";
-import { action, destructiveAction } from "../dialog.js";
+import { REASON, action, destructiveAction } from "../dialog.js";
 import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
 import { waitForGraph } from "../graph.js";
 import { banner, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
@@ -21,16 +21,16 @@ const modeOf = ({ mode, next_grant_in_ms }) => (mode ? badge(mode, "accent") : n
 
 /** The lock in `focus` is always part of the graph, even if the list ends before it. @type {(focus?: Json) => Content} */
 function graphPanel(focus) {
-  const contended = read("locks", { waiting: true, limit: PAGE_SIZE });
-  const graph = loaded(contended, ({ locks, cursor }) => {
+  const graph = (/** @type {Json} */ { locks, cursor }) => {
     /** @type {Json[]} */
     const listed = locks.map((/** @type {Json} */ lock) => ({ name: lock.name, holders: lock.holder_list ?? [], waiters: lock.waiter_list }));
     return [
       waitForGraph(focus && !listed.some((lock) => lock.name === focus.name) ? [focus, ...listed] : listed, focus?.name),
-      cursor && note(`The graph follows only the first ${PAGE_SIZE} locks that have waiters.`),
+      cursor && note(`The graph follows only ${PAGE_SIZE} of the locks that have waiters.`),
     ];
-  });
-  return panel("Who waits for whom", graph);
+  };
+  const query = { waiting: true, limit: PAGE_SIZE };
+  return panel("Who waits for whom", focus ? loaded(read("locks", query), graph) : paged("locks", query, graph, "graph_cursor"));
 }
 
 /** @type {() => Content} */
@@ -60,8 +60,15 @@ function list() {
  * @type {(kind: "lock" | "election", object: Json, holders: {owner: string, token: number, by: string | null}[], waiters: string[]) => Content}
  */
 export function holderActions(kind, object, holders, waiters) {
-  if (!holders.length) return null;
   const [path, url] = [`/${kind}s/${object.name}`, at`${kind}s/${object.name}`];
+  if (!holders.length) {
+    return Boolean(object.next_grant_in_ms) && destructiveAction("End the wait", lacks("manage", path), () => ({
+      title: `Declare the former holder of ${object.name} dead`,
+      text: `The next client gets the ${kind} immediately. If the former holder is still running, both then work at the same time.`,
+      typed: "stopped",
+      call: ({ reason }) => ({ path: `${url}/break`, query: { reason, if_token: object.token, assume_dead: true } }),
+    }));
+  }
   const fence = (kind === "election" ? "election/" : "") + at`${object.name}:${holders[0].token}`;
   const who = holders.map(({ owner, token }) => `${owner || "a client without an owner name"} (token ${token})`).join(", ");
   // The fence checks one holder atomically. A lock can also gain holders, even an exclusive one after a downgrade.
@@ -70,8 +77,8 @@ export function holderActions(kind, object, holders, waiters) {
     action("Ask to yield", lacks("use", path), () => ({
       title: `Request the release of ${object.name}`,
       text: `This notifies ${who}. The holder decides whether to give up the ${kind}.`,
-      fields: [{ name: "why", label: "Reason" }],
-      call: ({ why }) => ({ path: `${url}/yield`, query: { reason: why }, fence }),
+      fields: [{ ...REASON, hint: "For the holder and the audit trail." }],
+      call: ({ reason }) => ({ path: `${url}/yield`, query: { reason }, fence }),
     })),
     holders.length === 1 && waiters.length > 0 && destructiveAction("Transfer", lacks("use", path) || belongsToAnother(holders[0].by), () => ({
       title: `Transfer the ${kind} ${object.name}`,
@@ -84,7 +91,7 @@ export function holderActions(kind, object, holders, waiters) {
       title: `Break the ${kind} ${object.name}`,
       text: `This takes the ${kind} from ${who}. If the holder has changed, nothing happens.`,
       fields: nextGrantFields(),
-      call: (values) => ({ path: `${url}/break`, query: { reason: values.reason, if_token, ...assumeDead(values) }, reason: undefined, fence }),
+      call: (values) => ({ path: `${url}/break`, query: { reason: values.reason, if_token, ...assumeDead(values) }, fence }),
       result: waitNotice,
     })),
   ];
@@ -134,7 +141,7 @@ const details = (lock) => [
     ["Waiting for", 130, (waiter) => duration(waiter.waited_ms), "number"],
     ["Priority", 100, (waiter) => waiter.priority, "number"],
     ["Metadata", 0, (waiter) => brief(waiter.meta)],
-  ], "No client is waiting.")),
+  ], "No client is waiting."), lock.waiter_count > lock.waiters.length && `The first ${number(lock.waiters.length)}`),
   lock.waiter_count > 0 && graphPanel(lock),
   historyPanel(lock.history, "Owner", "owner"),
 ];

@@ -6,7 +6,7 @@ import { NONE, badge, brief, count, duration, json, name, now, number, time } fr
 import { allFacts, empty, filter, heading, loaded, objectHeading, panel, tabLinks } from "../layout.js";
 import { lacks } from "../rights.js";
 import { href, route } from "../route.js";
-import { editSettings } from "../settings.js";
+import { deleteObject, editSettings } from "../settings.js";
 import { read } from "../store.js";
 import { paged, table } from "../table.js";
 
@@ -30,10 +30,10 @@ const setLatch = ({ name }, { count, ttl }) => ({ method: "PUT", path: at`latche
 const remainingTtl = ({ expires }) => (expires ? `${Math.max(1, Math.ceil((Date.parse(expires) - now()) / 1000))}s` : "");
 
 /**
- * The action that replaces the number of a counter or latch.
+ * The actions that replace the number of a counter or latch, and delete it.
  * @type {(kind: string, field: string, set: typeof setCounter) => (item: Json) => Content}
  */
-const setNumber = (kind, field, set) => (item) =>
+const setNumber = (kind, field, set) => (item) => [
   destructiveAction("Set", lacks("use", `/${kind}/${item.name}`), () => ({
     title: `Set the ${field} of ${item.name}`,
     text: `The ${field} is ${number(item[field])}. If it has changed, nothing happens.`,
@@ -44,7 +44,9 @@ const setNumber = (kind, field, set) => (item) =>
     call: (values) => set(item, values),
     // The transaction of a counter contains the check, so a retry can get the stored response.
     perform: set === setCounter ? undefined : ifUnchanged(at`${kind}/${item.name}`, item, (current) => current[field]),
-  }));
+  })),
+  deleteObject(kind, item.name, `Its ${field} is ${number(item[field])}. Afterwards, it reads as if it had never been set.`, { right: "use" }),
+];
 
 /** @type {(item: Json) => Content} */
 const forget = (item) =>
@@ -159,7 +161,7 @@ export function more(requested = "", itemName) {
     table(data[kind], (item) => item.name, [
       ["Name", 0, (item) => name(item.name, href(at`more/${kind}/${item.name}`))],
       ...columns,
-      ...(actions ? [/** @type {import("../table.js").Column} */ (["Actions", kind === "breakers" ? 210 : 100, actions, "actions"])] : []),
+      ...(actions ? [/** @type {import("../table.js").Column} */ (["Actions", kind === "breakers" ? 210 : 140, actions, "actions"])] : []),
     ], prefix ? "No name has this prefix." : empty("There are none yet. Create one:", example)),
   );
   const kinds = tabLinks("Primitives", Object.entries(KINDS).map(([each, { label }]) => [label, href(`more/${each}`), each === kind]));

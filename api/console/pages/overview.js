@@ -56,7 +56,7 @@ const nodes = (cluster) =>
     ["Health", 0, memberHealth, "wrap"],
     ["Data", 85, (member) => size(member.data_bytes), "number"],
     ["Free disk", 85, (member) => size(member.disk_free_bytes), "number"],
-    ["Lag", 70, ({ lag }) => (lag === null ? NONE : count(lag)), "number"],
+    ["Lag", 70, ({ lag, match_index }) => (match_index ? count(lag) : NONE), "number"],
     ["Version", 80, (member) => name(member.version)],
     ["Safe to stop", 0, (member) => canStop(cluster, member), "wrap"],
     ["Actions", 130, transfer, "actions"],

@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { plural } from "../format.js";
-import { banner, each, note } from "../layout.js";
+import { banner, each, note, withCommands } from "../layout.js";
 import { href, hrefOfObject } from "../route.js";
 import { health } from "../store.js";
 
@@ -26,7 +26,7 @@ function linkOf({ code, object, member }) {
 export const problems = (cluster, ...severities) =>
   each(cluster?.problems ?? [], (problem) => {
     const [label, to] = linkOf(problem);
-    const advice = each(problem.advice.split("`"), (part, index) => (index % 2 ? h("code", {}, part) : part));
+    const advice = withCommands(problem.advice);
     const manual = h("a", { href: `../guide/reference/problems.html#${problem.code}` }, `About ${problem.code}`);
     return severities.includes(problem.severity) && banner(TONES[problem.severity], problem.detail, advice, " ", to && [h("a", { href: to }, label), " · "], manual);
   });

@@ -5,15 +5,15 @@ import { action, typedJson } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, count, duration, name, now, number, time } from "../format.js";
 import { identity } from "../identity.js";
-import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
+import { allFacts, banner, each, empty, facts, filter, heading, loaded, objectHeading, panel, tabs } from "../layout.js";
 import { plot } from "../plot.js";
 import { lacks } from "../rights.js";
 import { href, route } from "../route.js";
-import { editSettings } from "../settings.js";
+import { createObject, deleteObject, editSettings } from "../settings.js";
 import { ROUND_MS, read } from "../store.js";
-import { PAGE_SIZE, capped, paged, table } from "../table.js";
+import { capped, paged, table } from "../table.js";
 import { task } from "./task.js";
-import { tasksPanel } from "./task_list.js";
+import { countUnfinished, tasksPanel } from "./task_list.js";
 
 /** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
@@ -49,12 +49,13 @@ function list() {
       ["Idle workers", 120, (queue) => count(queue.waiting_claims), "number"],
     ], prefix ? "No queue has this prefix." : empty("There are no queues yet. Enqueue a task to create one:", example)),
   );
-  return [heading("Queues"), panel("By name", rows, filter("prefix", "Name prefix"))];
+  return [heading("Queues", createObject("queue", { max_attempts: null, concurrency: null, dead_letter: null })), panel("By name", rows, filter("prefix", "Name prefix"))];
 }
 
 /** @type {(queue: Json) => Content} */
 function actions(queue) {
   const [path, url] = [`/queues/${queue.queue}`, at`queues/${queue.queue}`];
+  const unfinished = countUnfinished(queue);
   /** @type {(label: string, text: string) => Content} */
   const simple = (label, text) =>
     action(label, lacks("manage", path), () => ({ title: `${label} the queue ${queue.queue}`, text, call: () => ({ path: `${url}/${label.toLowerCase()}` }) }));
@@ -74,6 +75,8 @@ function actions(queue) {
     (queue.paused || queue.draining) && simple("Resume", "The queue accepts and dispatches tasks again."),
     !queue.paused && simple("Pause", "Workers receive no more tasks. Running tasks continue, and producers can still enqueue."),
     !queue.draining && simple("Drain", "The queue rejects new tasks. Workers finish the tasks that it already has."),
+    deleteObject("queues", queue.queue, unfinished ? `The queue is deleted with all its tasks, of which ${number(unfinished)} are unfinished.`
+      : "The queue is deleted with its finished and dead tasks. If it has received a task in the meantime, nothing happens.", { isInUse: unfinished > 0 }),
   ];
 }
 
@@ -112,7 +115,7 @@ function plots(queue, seenAt, minutes) {
 
 /** @type {(queueName: string) => Content} */
 const workersPanel = (queueName) =>
-  panel("Workers", loaded(read(at`queues/${queueName}/workers`, { limit: PAGE_SIZE, state: route().query.workers }), ({ workers, cursor }) => [
+  panel("Workers", paged(at`queues/${queueName}/workers`, { state: route().query.workers, prefix: route().query.worker }, ({ workers }) =>
     table(workers.toSorted((/** @type {Json} */ a, /** @type {Json} */ b) => averageRun(b) - averageRun(a)), (worker) => worker.worker, [
       ["Worker", 0, (worker) => name(worker.worker)],
       ["State", 90, ({ state }) => badge(state, state === "gone" ? "warn" : "")],
@@ -122,9 +125,8 @@ const workersPanel = (queueName) =>
       ["Done", 100, (worker) => count(worker.done), "number", (worker) => worker.done],
       ["Failed", 90, (worker) => count(worker.failed, "bad"), "number", (worker) => worker.failed],
       ["Lost", 90, (worker) => count(worker.lost, "bad"), "number"],
-    ], "No named worker was found."),
-    cursor && note(`These are the first ${PAGE_SIZE} workers.`),
-  ]), tabs("workers", route().query.workers ?? "", { "": "All", working: "Working", waiting: "Waiting", gone: "Gone" }));
+    ], "No named worker was found."), "workers_cursor"),
+  tabs("workers", route().query.workers ?? "", { "": "All", working: "Working", waiting: "Waiting", gone: "Gone" }), filter("worker", "Worker prefix"));
 
 /**
  * The API shows numbers for these two limits even while they are not set. Below level 11, `overrides` never lists `retain_dead`.

@@ -2,11 +2,11 @@
 
 import { at } from "../api.js";
 import { action } from "../dialog.js";
-import { badge, brief, count, duration, name, time } from "../format.js";
+import { badge, brief, count, duration, name, time, zonedTime } from "../format.js";
 import { allFacts, empty, facts, filter, heading, loaded, objectHeading, panel } from "../layout.js";
-import { isMe, lacks, may, maySome } from "../rights.js";
+import { isMe, lacks, lacksEverywhere, may, maySome } from "../rights.js";
 import { href, route } from "../route.js";
-import { editSettings } from "../settings.js";
+import { createObject, deleteObject, editSettings } from "../settings.js";
 import { read } from "../store.js";
 import { paged, table } from "../table.js";
 import { taskLink } from "./task.js";
@@ -36,14 +36,18 @@ function list() {
   const rows = paged("schedules", { prefix }, ({ schedules }) =>
     table(schedules, (schedule) => schedule.schedule, [
       ["Schedule", 0, (schedule) => name(schedule.schedule, href(at`schedules/${schedule.schedule}`))],
-      ["Rule", 240, rule],
+      ["Rule", 0, rule],
       ["Queue", 0, queueLink],
-      ["Last run", 130, (schedule) => time(schedule.last)],
-      ["Outcome", 140, (schedule) => badge(schedule.last_outcome)],
+      ["Last run", 110, (schedule) => time(schedule.last)],
+      ["Outcome", 130, (schedule) => badge(schedule.last_outcome)],
       ["Next run", 130, nextRun],
+      ["In its time zone", 270, (schedule) => zonedTime(schedule.next, schedule.time_zone), "wrap"],
     ], prefix ? "No schedule has this prefix." : empty("There are no schedules yet. Create one:", example)),
   );
-  return [heading("Schedules"), panel("By name", rows, filter("prefix", "Name prefix"))];
+  const create = createObject("schedule", { queue: "", cron: "", time_zone: "", every_ms: null, payload: null }, {
+    obstacle: lacksEverywhere("use", "/queues/"), condition: may("use", "/queues/*") ? undefined : "You also need use on the schedule's queue.",
+  });
+  return [heading("Schedules", create), panel("By name", rows, filter("prefix", "Name prefix"))];
 }
 
 /** @type {(schedule: Json) => Content} */
@@ -62,6 +66,7 @@ function actions({ schedule, queue, paused, by }) {
     paused
       ? simple("Resume", lacks("manage", path), "resume", "The schedule fires again.")
       : simple("Pause", lacks("manage", path), "pause", "The schedule stops firing until you resume it."),
+    deleteObject("schedules", schedule, "The schedule stops firing, and its tasks stay in their queue."),
   ];
 }
 
@@ -90,8 +95,12 @@ function details(schedule) {
       Skipped: count(counts.skipped_overlap + counts.skipped_misfire + counts.deduplicated, "warn"),
       Refused: count(counts.refused, "bad"),
     }),
+    panel("Next runs", table(schedule.upcoming ?? [], (due) => due, [
+      ["Due", 0, (due) => zonedTime(due, schedule.time_zone), "wrap"],
+      ["When", 130, time],
+    ], schedule.paused ? "The schedule is paused." : "The schedule has no further run."), schedule.jitter_ms > 0 && "Without jitter"),
     panel("Recent runs", table(schedule.runs, (run) => [run.nominal, run.fired], [
-      ["Due", 130, (run) => time(run.nominal)],
+      ["Due", 270, (run) => zonedTime(run.nominal, schedule.time_zone), "wrap"],
       ["Processed", 130, (run) => time(run.fired)],
       ["Outcome", 170, (run) => [badge(run.outcome), run.count > 1 && ` × ${run.count}`]],
       ["Task", 160, (run) => taskLink(schedule.queue, run.task)],

@@ -2,13 +2,16 @@
 
 import { h } from "../dom.js";
 import { brief, count, name, number, objectLink, size, text } from "../format.js";
-import { facts, heading, loaded, note, objectHeading, panel } from "../layout.js";
+import { facts, heading, note, objectHeading, panel } from "../layout.js";
+import { may } from "../rights.js";
 import { bytesFromRoute, bytesParameter, href } from "../route.js";
-import { read } from "../store.js";
+import { createObject, deleteObject, editSettings } from "../settings.js";
 import { LARGEST_PAGE, paged, table } from "../table.js";
 
 /** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
+
+const onPaths = () => (may("manage", "/*") ? {} : { condition: "You also need manage on the paths of the quota." });
 
 /** @type {(value: number, max: number) => Content} */
 const share = (value, max) => [`${Math.round((100 * value) / (max || 1))}% `, h("progress", { value, max, "aria-hidden": "true" })];
@@ -27,16 +30,18 @@ const usage = ({ bytes, count: total, children, complete, cursor }) => [
 ];
 
 /** @type {(data: Json) => Content} */
-const quotas = (data) => [
+const quotas = (data) =>
   table(data.quotas, (row) => row.name, [
     ["Quota", 180, (row) => name(row.name)],
     ["Paths", 0, (row) => brief(row.paths.map(text).join(", "))],
     ["Size", 110, (row) => size(row.bytes), "number"],
     ["Limit", 110, (row) => size(row.max_bytes), "number"],
     ["Used", 160, (row) => share(row.bytes, row.max_bytes), "number", (row) => row.bytes / row.max_bytes],
-  ], "There are no storage quotas."),
-  data.cursor && note("There are more quotas."),
-];
+    ["Actions", 200, ({ name, paths, max_bytes, revision }) => [
+      editSettings({ operation: "quota.put", kind: "quotas", name, revision }, { paths, max_bytes }, onPaths()),
+      deleteObject("quotas", name, "The quota is removed, and its objects stay."),
+    ], "actions"],
+  ], "There are no storage quotas.");
 
 /** @type {() => Content} */
 export function storage() {
@@ -45,6 +50,7 @@ export function storage() {
   return [
     path ? objectHeading([["Storage", "storage"]], text(path)) : heading("Storage"),
     panel("Largest first", paged("usage", { path, limit: LARGEST_PAGE }, usage), prefix && h("a", { href: prefix }, "Browse the keys")),
-    !path && panel("Quotas", loaded(read("quotas", { limit: LARGEST_PAGE }), quotas)),
+    !path && panel("Quotas", paged("quotas", { prefix: "" }, quotas, "quotas_cursor"),
+      createObject("quota", { paths: ["/kv/team-a/*"], max_bytes: 1_000_000_000 }, onPaths())),
   ];
 }

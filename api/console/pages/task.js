@@ -7,7 +7,7 @@ import { NONE, badge, brief, code, duration, json, name, time } from "../format.
 import { identity } from "../identity.js";
 import { findTasks } from "../jump.js";
 import { columns, each, facts, loaded, objectHeading, panel } from "../layout.js";
-import { waitFact } from "../next_grant.js";
+import { assumeDead, nextGrantFields, waitFact, waitNotice } from "../next_grant.js";
 import { lacks } from "../rights.js";
 import { href } from "../route.js";
 import { read, redraw } from "../store.js";
@@ -87,7 +87,9 @@ function actions(task) {
     isUnfinished && destructiveAction("Cancel task", lacks("use", `/queues/${queue}/tasks/${id}`), () => ({
       title: `Cancel task ${id} in ${queue}`,
       text: state === "claimed" ? `This asks the worker ${task.worker ?? ""} to stop the task.` : `The task is ${state}, and will not run.`,
-      call: ({ reason }) => ({ method: "DELETE", path: url, query: { reason, ...condition }, reason: undefined }),
+      fields: state === "claimed" ? nextGrantFields() : [],
+      call: (values) => ({ method: "DELETE", path: url, query: { reason: values.reason, ...condition, ...assumeDead(values) } }),
+      result: waitNotice,
     })),
   ];
 }

@@ -5,7 +5,8 @@ import { action, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { brief, count, name, plural, time } from "../format.js";
 import { filter, note, panel, tabs } from "../layout.js";
-import { lacks } from "../rights.js";
+import { assumeDead, nextGrantFields, waitNotice } from "../next_grant.js";
+import { lacks, may } from "../rights.js";
 import { changed, href, route } from "../route.js";
 import { ID_WIDTH, paged, table } from "../table.js";
 import { runNow, taskLink } from "./task.js";
@@ -19,12 +20,15 @@ const BATCH = 1000;
 /** @type {(word: string) => string} */
 const capitalized = (word) => word[0].toUpperCase() + word.slice(1);
 
+/** @type {(counts: Json) => number} */
+export const countUnfinished = ({ scheduled, blocked, ready, claimed }) => scheduled + blocked + ready + claimed;
+
 /**
  * Repeats a bulk call until it has processed `total` tasks, which is the number that the user confirmed, or the dialog is closed.
  * @type {(field: string, total: number) => (call: Call, isOpen: () => boolean) => Promise<Json>}
  */
 function inBatches(field, total) {
-  const sum = { done: 0, kept: 0, cursor: null, batch: 0 }; // A retry after an error continues with the batch that failed.
+  const sum = { done: 0, kept: 0, cursor: null, batch: 0, next_grant_in_ms: 0 }; // A retry after an error continues with the batch that failed.
   const fail = (/** @type {unknown} */ error) => {
     throw Object.assign(asProblem(error), { progress: sum.done ? `Earlier requests have already ${field} ${plural(sum.done, "task")}.` : "" });
   };
@@ -33,10 +37,27 @@ function inBatches(field, total) {
       const query = { ...call.query, limit: Math.min(BATCH, total - sum.done), cursor: sum.cursor };
       const { data } = await send({ ...call, query, idempotencyKey: `${call.idempotencyKey}-${sum.batch}` }).catch(fail);
       Object.assign(sum, { done: sum.done + data[field], kept: sum.kept + data.kept, cursor: data.cursor });
+      sum.next_grant_in_ms = Math.max(sum.next_grant_in_ms, data.next_grant_in_ms ?? 0);
       more = data.more;
     }
     return sum;
   };
+}
+
+/** @type {(verb: string) => (sum: Json) => Content} */
+const report = (verb) => (sum) => h("p", {}, `${verb} ${plural(sum.done, "task")}. `, sum.kept > 0 && `Skipped ${plural(sum.kept, "task")}. `, waitNotice(sum));
+
+/** A ready task has a cause of death only if it is a copy. @type {(queue: Json) => Content} */
+function redriveCopies(queue) {
+  const total = queue.ready + queue.scheduled + queue.dead;
+  return note("This queue holds dead-letter copies. ", action("Redrive all", lacks("manage", `/queues/${queue.queue}`), () => ({
+    title: `Redrive up to ${plural(total, "task")} in ${queue.queue}`,
+    text: "Each dead-letter copy returns to its source queue, where its task runs again. Other dead tasks run again here. The list's filters do not apply.",
+    condition: !may("manage", "/queues/*") && "You also need manage on the source queues.",
+    call: () => ({ path: at`queues/${queue.queue}/redrive`, query: { limit: Math.min(BATCH, total) } }),
+    perform: inBatches("redriven", total),
+    result: report("Redrove"),
+  })));
 }
 
 /** @type {(queue: Json, state: string) => Content} */
@@ -44,8 +65,6 @@ function bulkActions(queue, state) {
   const [path, url, total] = [`/queues/${queue.queue}`, at`queues/${queue.queue}`, queue[state]];
   const scope = `${plural(total, `${state} task`)} in ${queue.queue}`;
   const query = { state, limit: Math.min(BATCH, total) };
-  /** @type {(verb: string) => (sum: Json) => Content} */
-  const report = (verb) => ({ done, kept }) => `${verb} ${plural(done, "task")}.${kept ? ` Skipped ${plural(kept, "task")}.` : ""}`;
   return total > 0 && [
     state === "dead" && action("Redrive", lacks("manage", path), () => ({
       title: `Redrive ${scope}`,
@@ -58,7 +77,8 @@ function bulkActions(queue, state) {
       title: `Purge ${scope}`,
       text: `This deletes up to ${plural(total, "task")} that are ${state} when you confirm. It cannot be undone.`,
       typed: queue.queue,
-      call: () => ({ path: `${url}/purge`, query }),
+      fields: state === "claimed" ? nextGrantFields() : [],
+      call: (values) => ({ path: `${url}/purge`, query: { ...query, ...assumeDead(values) } }),
       perform: inBatches("purged", total),
       result: report("Purged"),
     })),
@@ -94,9 +114,10 @@ export function tasksPanel(queue) {
   const labels = STATES.map((word) => [word, [`${capitalized(word)} `, count(queue[word], word === "dead" ? "bad" : undefined)]]);
   const [isFiltered, by_error] = [Boolean(key || group || search || error), order === "error" || null];
   const query = { state, key, group, search, error, by_error, payload: !by_error, order: order === "newest" ? order : null };
-  const rows = paged(at`queues/${queue.queue}/tasks`, query, by_error ? errorGroups : ({ tasks }) =>
+  const rows = paged(at`queues/${queue.queue}/tasks`, query, by_error ? errorGroups : ({ tasks }) => [
+    state === "ready" && tasks.some((/** @type {Json} */ item) => item.dead_reason) && redriveCopies(queue),
     table(tasks, (item) => item.id, taskColumns(queue.queue, state), isFiltered ? `No ${state} task matches the filters.` : `No task is ${state}.`),
-  );
+  ]);
   const filters = [filter("search", "Search the tasks"), filter("key", "Deduplication key"), filter("group", "Task group")];
   // Bulk actions would ignore the filters, so they are offered only for an unfiltered list.
   const tools = [filters, Boolean(error) && filter("error", "Exact error"), !isFiltered && bulkActions(queue, state)];

@@ -2,7 +2,7 @@
 
 import { asProblem, open, parse } from "../api.js";
 import { h } from "../dom.js";
-import { badge, brief, name, number, objectLink } from "../format.js";
+import { badge, brief, download, name, number, objectLink } from "../format.js";
 import { identity } from "../identity.js";
 import { isSecret } from "../kubernetes.js";
 import { banner, empty, filter, heading, note, panel, problem } from "../layout.js";
@@ -92,9 +92,7 @@ async function follow(own, query) {
 
 function save() {
   const lines = identity.watch.events.toReversed().map(({ event }) => `${JSON.stringify(event)}\n`);
-  const url = URL.createObjectURL(new Blob(lines, { type: "application/x-ndjson" }));
-  Object.assign(document.createElement("a"), { href: url, download: "coordd-events.ndjson" }).click();
-  URL.revokeObjectURL(url);
+  download("coordd-events.ndjson", lines);
 }
 
 /** @type {() => Content} */
