@@ -11,6 +11,10 @@ import { hrefOfObject } from "./route.js";
 
 /** @import {Json} from "./api.js" */
 /** @import {Content} from "./dom.js" */
+/**
+ * @typedef {{operation: string, kind: string, name: string, revision?: number, path?: string, title?: string}} Target
+ * `path` and `title` select a part of the object, such as a task group.
+ */
 /** @typedef {{obstacle?: import("./rights.js").Obstacle, condition?: string}} Requirement What a change needs besides `manage`. */
 
 /** The parameters whose name is not the response field's name without its unit. @type {{[field: string]: string}} */
@@ -58,20 +62,20 @@ const bodyOf = (fields, values) => JSON.stringify(Object.fromEntries(fields.map(
 /**
  * A button that edits `settings`, which are fields of a response. A PATCH sends only the changed settings, and a PUT sends all of them.
  * If `revision` is given, the change fails when another client has changed the settings in the meantime.
- * @type {(target: {operation: string, kind: string, name: string, revision?: number}, settings: Json, requirement?: Requirement) => Content}
+ * @type {(target: Target, settings: Json, requirement?: Requirement) => Content}
  */
-export const editSettings = ({ operation, kind, name, revision }, settings, { obstacle = false, condition } = {}) =>
+export const editSettings = ({ operation, kind, name, revision, path = at`${kind}/${name}`, title = name }, settings, { obstacle = false, condition } = {}) =>
   action("Edit settings", lacks("manage", `/${kind}/${name}`) || obstacle, async () => {
     const [fields, isPut] = [await fieldsOf(operation, settings), operation.endsWith(".put")];
     return {
-      title: `Edit the settings of ${name}`,
+      title: `Edit the settings of ${title}`,
       text: !isPut && "Only the settings that you change are sent. An empty field resets a setting to its default.",
       condition,
       fields,
       call(values) {
         const changes = fields.filter((field) => values[field.name] !== field.value);
         if (!changes.length) throw new Problem(0, "unchanged", "No setting has been changed yet.");
-        return { method: isPut ? "PUT" : "PATCH", path: at`${kind}/${name}`, query: { if_match: revision }, body: bodyOf(isPut ? fields : changes, values) };
+        return { method: isPut ? "PUT" : "PATCH", path, query: { if_match: revision }, body: bodyOf(isPut ? fields : changes, values) };
       },
     };
   });

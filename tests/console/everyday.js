@@ -1,7 +1,7 @@
 // Everyday tasks can be finished, and each reason reaches the audit trail.
 
 import assert from "node:assert/strict";
-import { acquire, addDeadTask, addWaiter } from "./data.js";
+import { MARKUP, acquire, addDeadTask, addWaiter } from "./data.js";
 import { SKIP_WAIT, STOPPED, act, click, panel, see, submit } from "./steps.js";
 
 const confirm = (name) => ({ Reason: `remove ${name}`, [`Type ${name} to confirm`]: name });
@@ -147,6 +147,43 @@ export async function aWorkerIsFoundAmongManyAndADeadLetterQueueIsRedriven(t) {
   await see(page, "dialog .result", "Redrove 2 tasks");
   assert.equal((await t.api("GET", "queues/crowd")).ready, 2);
   for (const queue of ["crowd", "crowd-dead"]) await t.api("DELETE", `queues/${queue}?force=true&assume_dead=true`);
+}
+
+export async function aCustomersTaskGroupIsFoundCountedPausedAndCancelled(t) {
+  const tasks = (group, length) => Array.from({ length }, () => ({ group }));
+  await t.api("POST", "queues/tenants/tasks", tasks(MARKUP, 3));
+  await t.api("POST", "queues/tenants/claim?ttl=1h");
+  await t.api("POST", "queues/tenants/tasks", tasks("other", 2));
+  const read = (group) => t.api("GET", `queues/tenants/groups/${encodeURIComponent(group)}`);
+  const page = await t.open("queues/tenants");
+  await page.getByLabel("Group prefix").fill("a/");
+  await see(page, `${panel("Task groups")} tbody tr:only-child`, MARKUP, "active21");
+  await t.screenshot(page, "task-groups");
+  await page.locator(`${panel("Task groups")} tbody a`).press("Enter");
+  await see(page, ".facts", "Unfinished tasks3");
+  await act(page, "Pause");
+  await act(page, "Edit settings", { concurrency: "5" });
+  await see(page, ".facts", "paused");
+  await see(page, panel("Settings"), "Concurrency5Rateno limit (as the queue)");
+  await t.screenshot(page, "task-group");
+  await t.checkAccessibility(page);
+
+  await click(page, "Cancel tasks");
+  await t.screenshot(page, "cancel-group");
+  await submit(page, confirm(MARKUP));
+  await see(page, "dialog .result", "Cancelled 2 tasks. Asked workers to stop 1 running task.");
+  await click(page, "Close");
+  await checkAudited(t, "/queues/tenants", "queue.cancel_many", `remove ${MARKUP}`);
+  await t.api("DELETE", `queues/tenants/tasks/${(await t.api("GET", "queues/tenants/tasks?group=other")).tasks[0].id}`);
+  await t.api("POST", "queues/tenants/cancel", { group: MARKUP, assume_dead: true }); // Otherwise the count would change when the grace ends.
+  await page.getByRole("link", { name: "Cancelled 3" }).click();
+  await see(page, `${panel("Tasks")} tbody tr:nth-child(3):last-child`);
+  await act(page, "Purge", confirm("tenants"));
+  const [own, other] = [await read(MARKUP), await read("other")];
+  assert.deepEqual([own.cancelled, other.cancelled, other.ready, other.paused], [0, 1, 1, false]);
+  await t.visit(page, "queues/tenants?groups=paused");
+  await see(page, `${panel("Task groups")} tbody tr:only-child`, MARKUP);
+  await t.api("DELETE", "queues/tenants?force=true&assume_dead=true");
 }
 
 export async function aNewUserIsToldAboutInitAndTheToken(t) {

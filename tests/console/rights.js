@@ -89,6 +89,9 @@ const guarded = (action) => async (t, n, _own, caller) => {
 
 /** Creates the objects with one request of the admin. */
 const after = (prepare, action) => async (t, n) => action(n, await t.api(...prepare(n)));
+const onTaskGroup = (label, call, fields) =>
+  after((n) => ["POST", `queues/${n}/tasks?group=g`, {}], (n) => ({ route: `queues/${n}/groups/g`, label, call: call(n), fields }));
+const remove = (path, n, route = path) => ({ route, label: "Delete", call: ["DELETE", path], fields: { Reason, [`Type ${n} to confirm`]: n } });
 const join = (n) => ["PUT", `groups/${n}/members/m?ttl=1h`];
 const putKey = (n) => ["PUT", `kv/${n}/a`, "x"];
 const putPolicy = (n) => ["PUT", `auth/policies/${n}`, { rules: [{ path: `/kv/${n}`, may: ["read"] }] }];
@@ -119,6 +122,11 @@ const SCENARIOS = {
   editQueue: after((n) => ["PUT", `queues/${n}?dead_letter=other-${n}`], (n) => edit(`queues/${n}`, `queues/${n}`, "lease", "2m")),
   setDeadLetter: after((n) => ["PUT", `queues/${n}`], (n) =>
     ({ ...edit(`queues/${n}`, `queues/${n}`, "dead_letter", `other-${n}`), unknown: `may not use /queues/other-${n}` })),
+  newQueue: async (_t, n) => ({ route: "queues", label: "New queue", call: ["PUT", `queues/${n}`], fields: { Name: n } }),
+  deleteQueue: after((n) => ["PUT", `queues/${n}`], (n) => remove(`queues/${n}`, n)),
+  pauseTaskGroup: onTaskGroup("Pause", (n) => ["PATCH", `queues/${n}/groups/g?paused=true`]),
+  editTaskGroup: onTaskGroup("Edit settings", (n) => ["PATCH", `queues/${n}/groups/g?rate=1`], { rate: "1" }),
+  cancelTaskGroup: onTaskGroup("Cancel tasks", (n) => ["POST", `queues/${n}/cancel?group=g`], { Reason, "Type g to confirm": "g" }),
   cancelTask: after((n) => ["POST", `queues/${n}/tasks`, { payload: 1 }], (n, { id }) => cancel(n, id)),
   async cancelClaimedTask(t, n) {
     await t.api("POST", `queues/${n}/tasks`, { payload: 1 });
@@ -155,6 +163,9 @@ const SCENARIOS = {
     await t.api("DELETE", `auth/tokens/other-${n}`);
     return { ...onSchedule(n, "Run now", "run"), unknown: `only if other-${n}` };
   },
+  newSchedule: async (_t, n) =>
+    ({ route: "schedules", label: "New schedule", call: ["PUT", `schedules/${n}?queue=${n}&every=1d`], fields: { Name: n, queue: n, every: "1d" } }),
+  deleteSchedule: after(putSchedule, (n) => remove(`schedules/${n}`, n)),
   pauseSchedule: after(putSchedule, (n) => onSchedule(n, "Pause", "pause")),
   resumeSchedule: after((n) => ["PUT", `schedules/${n}?paused=true`, putSchedule(n)[2]], (n) => onSchedule(n, "Resume", "resume")),
   moveSchedule: after(putSchedule, (n) => edit(`schedules/${n}`, `schedules/${n}`, "queue", n)),
@@ -172,6 +183,13 @@ const SCENARIOS = {
   drainMember: after(join, (n) =>
     ({ route: `groups/${n}`, label: "Drain", call: ["POST", `groups/${n}/members/m/drain`], unknown: "only if the member joined with your identity" })),
   failMember: after(join, (n) => ({ route: `groups/${n}`, label: "Fail", call: ["POST", `groups/${n}/members/m/fail`], fields: { Reason } })),
+  deleteGroup: after((n) => ["PUT", `groups/${n}`], (n) => remove(`groups/${n}`, n)),
+  deleteCounter: after((n) => ["PUT", `counters/${n}?value=1`], (n) => remove(`counters/${n}`, n, `more/counters/${n}`)),
+  async endWait(t, n) {
+    await t.api("POST", `locks/${n}/acquire?ttl=1h`);
+    await t.api("POST", `locks/${n}/break`);
+    return { route: `locks/${n}`, label: "End the wait", call: ["POST", `locks/${n}/break?assume_dead=true`], fields: { Reason, ...STOPPED } };
+  },
   editGroup: after(join, (n) => edit(`groups/${n}`, `groups/${n}`, "probation", "45s")),
   async forceFailures(t, n) {
     await t.api("PUT", `groups/${n}?guard_min=1&guard_max=1h`);
@@ -182,6 +200,7 @@ const SCENARIOS = {
 
   newKey: async (_t, n) => newKey("", n),
   editKey: after(putKey, (n) => onKey(`${n}/a`, "Edit")),
+  setTtl: after(putKey, (n) => ({ route: `keys?key=${n}/a`, label: "Set TTL", call: ["PUT", `kv/${n}/a?ignore_value=true`] })),
   deleteKey: after(putKey, (n) => onKey(`${n}/a`, "Delete")),
   deletePrefix: after(putKey, (n) => deletePrefix(`${n}/`)),
   async editKeyOnOthersLease(t, n) {

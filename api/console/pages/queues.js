@@ -13,6 +13,7 @@ import { createObject, deleteObject, editSettings } from "../settings.js";
 import { ROUND_MS, read } from "../store.js";
 import { capped, paged, table } from "../table.js";
 import { task } from "./task.js";
+import { taskGroup, taskGroupsPanel } from "./task_groups.js";
 import { countUnfinished, tasksPanel } from "./task_list.js";
 
 /** @import {Json} from "../api.js" */
@@ -142,6 +143,7 @@ const settingsOf = ({ config, overrides = [] }) => ({
 export function queues(queueName, part, id) {
   if (!queueName) return list();
   if (part === "tasks" && id) return task(queueName, id);
+  if (part === "groups" && id) return taskGroup(queueName, id);
   const resource = read(at`queues/${queueName}`, { minutes: true, overrides: true });
   const details = loaded(resource, (queue) => [
     causes(queue),
@@ -155,6 +157,7 @@ export function queues(queueName, part, id) {
     }),
     capped(workersPanel(queueName)),
     capped(tasksPanel(queue)),
+    taskGroupsPanel(queueName),
     plots(queue, resource.dataTime || resource.time, queue.minutes),
     panel("Settings", allFacts(settingsOf(queue)),
       editSettings({ operation: "queue.patch", kind: "queues", name: queueName, revision: queue.revision }, settingsOf(queue))),

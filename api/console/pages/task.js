@@ -117,7 +117,7 @@ const details = (task) => [
     ...(task.lease && { Worker: name(task.worker), Lease: leaseLink(task.lease), "Claim expires in": duration(task.expires_in_ms) }),
     ...waitFact(task),
     ...(task.key && { "Deduplication key": name(task.key) }),
-    ...(task.group && { "Task group": name(task.group) }),
+    ...(task.group && { "Task group": name(task.group, href(at`queues/${task.queue}/groups/${task.group}`)) }),
     ...originFact(task),
     ...(task.dependants > 0 && { "Dependent tasks": task.dependants }),
     ...(task.by && { "Enqueued by": name(task.by) }),

@@ -17,6 +17,9 @@ import { runNow, taskLink } from "./task.js";
 const STATES = ["ready", "claimed", "scheduled", "blocked", "done", "dead", "cancelled", "expired"];
 const BATCH = 1000;
 
+/** @type {(queue: Json) => string} */
+const placeOf = ({ queue, group }) => (group ? `the group ${group} of ${queue}` : queue);
+
 /** @type {(word: string) => string} */
 const capitalized = (word) => word[0].toUpperCase() + word.slice(1);
 
@@ -27,8 +30,8 @@ export const countUnfinished = ({ scheduled, blocked, ready, claimed }) => sched
  * Repeats a bulk call until it has processed `total` tasks, which is the number that the user confirmed, or the dialog is closed.
  * @type {(field: string, total: number) => (call: Call, isOpen: () => boolean) => Promise<Json>}
  */
-function inBatches(field, total) {
-  const sum = { done: 0, kept: 0, cursor: null, batch: 0, next_grant_in_ms: 0 }; // A retry after an error continues with the batch that failed.
+export function inBatches(field, total) {
+  const sum = { done: 0, kept: 0, requested: 0, cursor: null, batch: 0, next_grant_in_ms: 0 }; // A retry after an error continues with the batch that failed.
   const fail = (/** @type {unknown} */ error) => {
     throw Object.assign(asProblem(error), { progress: sum.done ? `Earlier requests have already ${field} ${plural(sum.done, "task")}.` : "" });
   };
@@ -36,7 +39,8 @@ function inBatches(field, total) {
     for (let more = true; more && sum.done < total && isOpen(); sum.batch++) {
       const query = { ...call.query, limit: Math.min(BATCH, total - sum.done), cursor: sum.cursor };
       const { data } = await send({ ...call, query, idempotencyKey: `${call.idempotencyKey}-${sum.batch}` }).catch(fail);
-      Object.assign(sum, { done: sum.done + data[field], kept: sum.kept + data.kept, cursor: data.cursor });
+      Object.assign(sum, { done: sum.done + data[field], kept: sum.kept + (data.kept ?? 0), cursor: data.cursor });
+      sum.requested += data.requested ?? 0;
       sum.next_grant_in_ms = Math.max(sum.next_grant_in_ms, data.next_grant_in_ms ?? 0);
       more = data.more;
     }
@@ -51,10 +55,10 @@ const report = (verb) => (sum) => h("p", {}, `${verb} ${plural(sum.done, "task")
 function redriveCopies(queue) {
   const total = queue.ready + queue.scheduled + queue.dead;
   return note("This queue holds dead-letter copies. ", action("Redrive all", lacks("manage", `/queues/${queue.queue}`), () => ({
-    title: `Redrive up to ${plural(total, "task")} in ${queue.queue}`,
+    title: `Redrive up to ${plural(total, "task")} in ${placeOf(queue)}`,
     text: "Each dead-letter copy returns to its source queue, where its task runs again. Other dead tasks run again here. The list's filters do not apply.",
     condition: !may("manage", "/queues/*") && "You also need manage on the source queues.",
-    call: () => ({ path: at`queues/${queue.queue}/redrive`, query: { limit: Math.min(BATCH, total) } }),
+    call: () => ({ path: at`queues/${queue.queue}/redrive`, query: { group: queue.group, limit: Math.min(BATCH, total) } }),
     perform: inBatches("redriven", total),
     result: report("Redrove"),
   })));
@@ -63,8 +67,8 @@ function redriveCopies(queue) {
 /** @type {(queue: Json, state: string) => Content} */
 function bulkActions(queue, state) {
   const [path, url, total] = [`/queues/${queue.queue}`, at`queues/${queue.queue}`, queue[state]];
-  const scope = `${plural(total, `${state} task`)} in ${queue.queue}`;
-  const query = { state, limit: Math.min(BATCH, total) };
+  const scope = `${plural(total, `${state} task`)} in ${placeOf(queue)}`;
+  const query = { state, group: queue.group, limit: Math.min(BATCH, total) };
   return total > 0 && [
     state === "dead" && action("Redrive", lacks("manage", path), () => ({
       title: `Redrive ${scope}`,
@@ -108,17 +112,17 @@ const errorGroups = ({ errors = [], tasks, cursor }) => [
   ], "None of these tasks has an error."),
 ];
 
-/** @type {(queue: Json) => Content} */
+/** The response of a queue or of a task group selects the tasks. @type {(queue: Json) => Content} */
 export function tasksPanel(queue) {
   const { key, group, search, error, order = "newest", state = "ready" } = route().query;
   const labels = STATES.map((word) => [word, [`${capitalized(word)} `, count(queue[word], word === "dead" ? "bad" : undefined)]]);
   const [isFiltered, by_error] = [Boolean(key || group || search || error), order === "error" || null];
-  const query = { state, key, group, search, error, by_error, payload: !by_error, order: order === "newest" ? order : null };
+  const query = { state, key, group: queue.group ?? group, search, error, by_error, payload: !by_error, order: order === "newest" ? order : null };
   const rows = paged(at`queues/${queue.queue}/tasks`, query, by_error ? errorGroups : ({ tasks }) => [
     state === "ready" && tasks.some((/** @type {Json} */ item) => item.dead_reason) && redriveCopies(queue),
     table(tasks, (item) => item.id, taskColumns(queue.queue, state), isFiltered ? `No ${state} task matches the filters.` : `No task is ${state}.`),
   ]);
-  const filters = [filter("search", "Search the tasks"), filter("key", "Deduplication key"), filter("group", "Task group")];
+  const filters = [filter("search", "Search the tasks"), filter("key", "Deduplication key"), !queue.group && filter("group", "Task group")];
   // Bulk actions would ignore the filters, so they are offered only for an unfiltered list.
   const tools = [filters, Boolean(error) && filter("error", "Exact error"), !isFiltered && bulkActions(queue, state)];
   const orders = tabs("order", order, { newest: "Newest", oldest: "Oldest", error: "By error" });
