@@ -198,7 +198,7 @@ export async function ifAbsent(call) {
     if (!asProblem(error).code.endsWith("_not_found")) throw error;
     return (await send(call)).data;
   }
-  throw new Problem(0, "exists", "This name is already in use. Choose another name, or edit the existing object.");
+  throw new Problem(0, "exists", "An object with this name already exists. Choose another name, or edit that object.");
 }
 
 /**

@@ -59,7 +59,7 @@ export async function objectsAreCreatedCheckedAndDeleted(t) {
   const page = await t.open("schedules");
   await click(page, "New schedule");
   await submit(page, { Name: "nightly-report", queue: "daily", cron: "30 3 1 1 *", time_zone: "Asia/Kolkata" });
-  await see(page, "dialog .problem", "already in use");
+  await see(page, "dialog .problem", "already exists");
   await t.screenshot(page, "new-schedule");
   await t.checkAccessibility(page);
   await submit(page, { Name: "daily" });

@@ -36,7 +36,7 @@ function list() {
   const rows = paged("schedules", { prefix }, ({ schedules }) =>
     table(schedules, (schedule) => schedule.schedule, [
       ["Schedule", 0, (schedule) => name(schedule.schedule, href(at`schedules/${schedule.schedule}`))],
-      ["Rule", 0, rule],
+      ["Rule", 0, rule, "wrap"],
       ["Queue", 0, queueLink],
       ["Last run", 110, (schedule) => time(schedule.last)],
       ["Outcome", 130, (schedule) => badge(schedule.last_outcome)],
