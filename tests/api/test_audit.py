@@ -186,19 +186,21 @@ def with_reason(node: Node, reason: str, method: str, path: str, body: object = 
 
 
 def test_any_write_with_a_reason_is_recorded_without_its_data(secured: Node) -> None:
-    lease = with_reason(secured, "start", "POST", "/v1/leases", {"ttl": "1h", "on_expire": [{"op": "kv.put", "key": "k", "value": "hunter2"}]})
+    on_expire = [{"op": "kv.put", "key": "k", "value": "hunter2"}]
+    lease = with_reason(secured, "start", "POST", "/v1/leases", {"ttl": "1h", "on_expire": on_expire})
     for _ in range(2):
         put = with_reason(secured, "主机", "PUT", "/v1/kv/pw?ttl=1h", "hunter2", **{"Idempotency-Key": "once"})
     task = with_reason(secured, "work", "POST", "/v1/queues/q/tasks", {"payload": "hunter2", "group": "acme"})
     with_reason(secured, "lead", "POST", "/v1/elections/e/campaign", {"candidate": "a", "value": "hunter2", "ttl": "1h"})
-    with_reason(secured, "both", "POST", "/v1/txn", {"then": [{"op": "kv.get", "key": "pw"}, {"op": "counter.set", "name": "c", "value": 7},
-                                                              {"op": "kv.delete", "key": "pw"}]})
+    steps = [{"op": "kv.get", "key": "pw"}, {"op": "counter.set", "name": "c", "value": 7}, {"op": "kv.delete", "key": "pw"}]
+    with_reason(secured, "both", "POST", "/v1/txn", {"then": steps})
     with_reason(secured, "a read", "GET", "/v1/counters/c")
     with_reason(secured, "obsolete", "DELETE", f"/v1/queues/q/tasks/{task['id']}?reason=%20")
     with_reason(secured, "done", "DELETE", f"/v1/leases/{lease['lease']}")
     expected = [("lease.create", "/leases", "start"), ("kv.put", "/kv/pw", "主机"), ("queue.enqueue", "/queues/q", "work"),
-                ("election.campaign", "/elections/e", "lead"), ("counter.set", "/counters/c", "both"), ("kv.delete", "/kv/pw", "both"),
-                ("queue.cancel", f"/queues/q/tasks/{task['id']}", "obsolete"), ("lease.revoke", f"/leases/{lease['lease']}", "done")]
+                ("election.campaign", "/elections/e", "lead"), ("counter.set", "/counters/c", "both"),
+                ("kv.delete", "/kv/pw", "both"), ("queue.cancel", f"/queues/q/tasks/{task['id']}", "obsolete"),
+                ("lease.revoke", f"/leases/{lease['lease']}", "done")]
     entries = actions(secured)[-2::-1]
     for records in entries, lines(secured, ACTION):
         assert [(each["operation"], each["path"], each["reason"]) for each in records] == expected
@@ -217,6 +219,7 @@ def test_white_space_is_no_reason(secured: Node, blank: str) -> None:
 
 
 def test_a_reason_does_not_pass_to_the_writes_of_an_expired_lease(secured: Node) -> None:
-    with_reason(secured, "start", "POST", "/v1/leases", {"ttl": "500ms", "on_expire": [{"op": "kv.put", "key": "k", "value": "v"}]})
+    on_expire = [{"op": "kv.put", "key": "k", "value": "v"}]
+    with_reason(secured, "start", "POST", "/v1/leases", {"ttl": "500ms", "on_expire": on_expire})
     until(lambda: ask(secured, ADMIN, "GET", "/v1/kv/k")[0] == 200, "the lease expires")
     assert [each["operation"] for each in actions(secured)[:-1]] == ["lease.create"]

@@ -59,7 +59,8 @@ class Stage(contextlib.ExitStack):
         (self.directory / "secret").write_text("the-secret-of-a-cluster-that-is-never-created")
         (self.directory / "admin.token").write_text(ADMIN_TOKEN)
         node = Node(self.directory, "--listen", f"127.0.0.1:{port}", "--name", "n1", "--peer-listen", f"127.0.0.1:{peer_port}",
-                    "--initial-cluster", f"n1=127.0.0.1:{peer_port}", "--cluster-secret-file", "secret", "--admin-token-file", "admin.token")
+                    "--initial-cluster", f"n1=127.0.0.1:{peer_port}", "--cluster-secret-file", "secret",
+                    "--admin-token-file", "admin.token")
         self.callback(node.launch().kill9)
         until(lambda: WAITING in node.log_text() and LISTENING.search(node.log_text()), "the node waits")
         return f"http://127.0.0.1:{port}"
