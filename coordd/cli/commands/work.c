@@ -34,6 +34,7 @@ static const struct usage usage = {
         "If COMMAND exits with 0, the task is completed, and the standard output becomes its result.\n"
         "Otherwise the task fails, and the queue's retry settings apply.\n\n"
         "COMMAND receives COORD_QUEUE, COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE.\n"
+        "COORD_NOMINAL has the time for which a schedule created the task, and is empty for other tasks.\n"
         "COORD_TASK_FILE names a file with the claimed task as JSON, including its headers and the\n"
         "results of its dependencies.\n\n"
         "COMMAND is stopped if the task is cancelled or the claim is about to expire.\n\n"
@@ -391,6 +392,8 @@ static struct run_result run_task(struct work *work)
     set_timeout(&run, work);
     setenv("COORD_QUEUE", work->queue, 1);
     setenv("COORD_TASK", task_id(work), 1);
+    const char *nominal = json_string_value(json_object_get(work->task, "nominal"));
+    setenv("COORD_NOMINAL", nominal ? nominal : "", 1);
     run_export_token(&run, work->token);
     setenv("COORD_LEASE", run.lease.id, 1);
     int task_file = export_task_file(work);

@@ -2298,6 +2298,7 @@ type ClaimedTask struct {
 	Headers     map[string]string `json:"headers,omitempty"`
 	Queue       string            `json:"queue"`
 	EndsInMs    *int64            `json:"ends_in_ms"`
+	Nominal     string            `json:"nominal"`
 }
 
 type QueueClaimed struct {
@@ -2472,6 +2473,9 @@ type QueueEnqueueArgs struct {
 	Dedup       string            `json:"dedup,omitempty"`
 	Duplicate   string            `json:"duplicate,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
+	Debounce    *time.Duration    `json:"debounce,omitempty"`
+	MaxDelay    *time.Duration    `json:"max_delay,omitempty"`
+	Named       *bool             `json:"named,omitempty"`
 }
 
 type TaskEnqueued struct {
@@ -2583,6 +2587,7 @@ type Task struct {
 	Headers         map[string]string `json:"headers,omitempty"`
 	NextGrantInMs   *int64            `json:"next_grant_in_ms"`
 	ResultTruncated bool              `json:"result_truncated"`
+	Nominal         string            `json:"nominal"`
 	Warning         string            `json:"warning,omitempty"`
 }
 
@@ -3514,6 +3519,9 @@ type QueueEnqueueManyArgsTasksItem struct {
 	Dedup       string            `json:"dedup,omitempty"`
 	Duplicate   string            `json:"duplicate,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
+	Debounce    *time.Duration    `json:"debounce,omitempty"`
+	MaxDelay    *time.Duration    `json:"max_delay,omitempty"`
+	Named       *bool             `json:"named,omitempty"`
 }
 
 type QueueEnqueueManyArgs struct {

@@ -56,12 +56,15 @@ static void record_run(struct schedule *schedule, struct run run)
     schedule_tell_run(schedule, &runs[0]);
 }
 
-static enum outcome make_task(struct schedule *schedule, bool is_firing, struct list after,
+/* `nominal_ms` is 0 for a manual run. */
+static enum outcome make_task(struct schedule *schedule, uint64_t nominal_ms, struct list after,
                               struct enqueued *made, struct slice *detail)
 {
     const struct schedule_config *config = schedule->row.config;
+    bool is_firing = nominal_ms;
     struct task_spec spec = {.options = config->task,
                              .origin = schedule_origin(schedule),
+                             .nominal_ms = nominal_ms,
                              .is_firing = is_firing && rule_holds(schedule->apply, RULE_QUOTA_RESERVE)};
     if (rule_holds(schedule->apply, RULE_SCHEDULE_SLOT)) {
         spec.schedule = schedule->name;
@@ -101,7 +104,7 @@ static void record_made(struct schedule *schedule, struct run run, enum outcome 
 enum outcome schedule_run_now(struct schedule *schedule, struct enqueued *made, struct slice *detail)
 {
     prepare(schedule);
-    enum outcome outcome = make_task(schedule, false, (struct list){0}, made, detail);
+    enum outcome outcome = make_task(schedule, 0, (struct list){0}, made, detail);
     if (outcome == OUTCOME_CREATED || outcome == OUTCOME_OK)
         record_made(schedule, (struct run){.outcome = RUN_MANUAL, .count = 1}, outcome, made, *detail);
     return outcome;
@@ -143,7 +146,7 @@ static void fire(struct schedule *schedule, uint64_t nominal_ms, bool is_caught_
         run.outcome = RUN_SKIPPED_OVERLAP;
         record_run(schedule, run);
     } else {
-        enum outcome outcome = make_task(schedule, true, after, &made, &detail);
+        enum outcome outcome = make_task(schedule, nominal_ms, after, &made, &detail);
         record_made(schedule, run, outcome, &made, detail);
         if (outcome != OUTCOME_CREATED) return;
     }

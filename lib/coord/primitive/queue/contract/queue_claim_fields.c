@@ -167,6 +167,7 @@ static const struct field task_fields[] = {
     FIELD(23, UINT, claimed_task, ends_in_ms, "ends_in_ms", .flags = FIELD_NULL, .level = FORMER_LEVEL,
           .about = "Milliseconds from the claim until `timeout` or `deadline` ends it, or null if the task "
                    "has neither. Stop the work before then."),
+    TASK_NOMINAL_FIELD(24, claimed_task),
 };
 static const struct record task_record = RECORD("claimed_task", claimed_task, task_fields);
 

@@ -44,7 +44,7 @@ struct claimed_task {
     struct task_content content;
     struct slice id, queue, key, group, progress, origin, error;
     uint64_t token, attempts, failures, losses, priority, lease, expires;
-    uint64_t enqueued_ms, timeout_ms, deadline_ms, dead_reason, ends_in_ms;
+    uint64_t enqueued_ms, timeout_ms, deadline_ms, dead_reason, ends_in_ms, nominal_ms;
     struct list inputs; /* struct task_input */
 };
 

@@ -26,6 +26,12 @@ static inline size_t task_content_size(const struct task_content *content)
  */
 #define TASK_CONTENT_FIELDS(structure, content)
 
+/* The field `nominal` of a claim or a view. */
+#define TASK_NOMINAL_FIELD(number, structure)                                                                \
+    FIELD(number, TIME, structure, nominal_ms, "nominal", .flags = FIELD_WALL_TIME, .level = 11,             \
+          .about = "Time for which a schedule created the task, without jitter or delays. Retries and "      \
+                   "dead-letter copies keep it. It is null for manual runs and for other tasks.")
+
 /* Zero selects the default, except for the priority. */
 struct task_options {
     struct task_content content;
@@ -34,6 +40,8 @@ struct task_options {
     /* deadline_ms is a duration from now. */
     uint64_t delay_ms, not_before_ms, ttl_ms, deadline_ms, timeout_ms;
     uint64_t max_attempts, max_losses, dedup, duplicate, on_dep_fail;
+    uint64_t max_delay_ms, debounce_ms; /* See transitions/task_debounce.h. */
+    bool named;
     struct list after;   /* struct slice: the IDs of the parent tasks. */
     bool explicit_delay; /* The request set `delay`, possibly to 0. */
 };
@@ -49,6 +57,7 @@ struct task_spec {
     struct task_options options;
     uint64_t id; /* The ID that a batch has chosen, or 0 for task_new_id. */
     struct slice origin;
+    uint64_t nominal_ms;
     struct slice schedule;       /* The schedule whose slot the task needs, if any. */
     bool follows_runs;           /* It is no duplicate of an earlier run of that schedule. */
     bool is_letter;              /* The task is a dead letter, and `origin` names its source. */

@@ -105,6 +105,7 @@ static const struct field task_fields[] = {
     NEXT_GRANT_FIELD(39, task_view, task.former_wait),
     FIELD(45, BOOL, task_view, result_truncated, "result_truncated", .level = QUEUE_RESULTS_LEVEL,
           .about = "Whether the worker stored only a part of its result."),
+    TASK_NOMINAL_FIELD(47, task_view),
 };
 const struct record task_view_record = RECORD("task", task_view, task_fields);
 

@@ -17,7 +17,7 @@ struct task_view {
     struct task_content content;
     struct slice id, result, origin, by;
     struct list after; /* struct slice */
-    uint64_t max_attempts, max_losses, not_before, token, lease, expires_in_ms, revision;
+    uint64_t max_attempts, max_losses, not_before, token, lease, expires_in_ms, revision, nominal_ms;
     bool cancel_requested, result_truncated;
 };
 

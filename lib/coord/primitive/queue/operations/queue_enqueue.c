@@ -8,6 +8,7 @@
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/primitive/queue/transitions/queue_dispatch.h"
 #include "coord/primitive/queue/transitions/task_add.h"
+#include "coord/primitive/queue/transitions/task_debounce.h"
 
 enum { AFTER_TOGETHER_MAX = 10000 };
 
@@ -28,7 +29,9 @@ static void refuse(struct queue *queue, enum outcome outcome, const struct enque
 
 static const char *senseless(const struct apply *apply, const struct task_options *options)
 {
-    uint64_t wait_ms = options->delay_ms;
+    const char *why = debounce_why_senseless(options);
+    if (why) return why;
+    uint64_t wait_ms = options->debounce_ms ? options->debounce_ms : options->delay_ms;
     if (options->not_before_ms > wall_time_ms(apply)) wait_ms = options->not_before_ms - wall_time_ms(apply);
     if (options->delay_ms && options->not_before_ms)
         return DETAIL(apply, OLD_TWO_STARTS,
@@ -50,7 +53,7 @@ void queue_enqueue_one(struct apply *apply, const void *arguments)
 {
     const struct enqueue_args *args = arguments;
     const char *why = senseless(apply, &args->options);
-    struct task_spec spec = {.options = args->options};
+    struct task_spec spec = {.options = debounce_expand(args->options)};
     struct enqueued *made = arena_alloc(apply->arena, sizeof *made);
     struct slice detail;
     struct queue queue;
@@ -92,7 +95,7 @@ static bool add_all(struct queue *queue, const struct enqueue_many_args *args, s
     const struct enqueue_args *items = args->tasks.items;
     uint64_t last_id = task_last_id(queue->apply), created = 0;
     for (size_t i = 0; i < args->tasks.count; i++) {
-        struct task_spec spec = {.options = items[i].options, .id = last_id + created + 1};
+        struct task_spec spec = {.options = debounce_expand(items[i].options), .id = last_id + created + 1};
         if (spec.options.after.count) name_earlier(queue->apply, &spec.options, made, i);
         *which = i;
         *outcome = queue_add(queue, &spec, &made[i], detail);

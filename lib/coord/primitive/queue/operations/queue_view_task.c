@@ -50,6 +50,7 @@ static void add_rest(struct apply *apply, struct task_view *view)
     task_body(apply, task, &body);
     view->content = body.content;
     view->origin = body.origin;
+    view->nominal_ms = body.nominal_ms;
     view->after = texts_of(apply, body.after);
     view->task.error = task_error(apply, task);
     view->task.history = task_history(apply, task);

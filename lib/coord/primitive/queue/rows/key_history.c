@@ -9,12 +9,16 @@ struct key_history {
     uint64_t last, started; /* The highest order so far, and the highest one that has been claimed. */
     uint64_t tasks;
     uint64_t started_id; /* The task with the order `started`, if it has dedup=waiting. */
+    uint64_t claimed_id; /* The task that was claimed last. */
+    bool is_exclusive;
 };
 static const struct field history_fields[] = {
     FIELD(1, UINT, key_history, last, "last"),
     FIELD(2, UINT, key_history, started, "started"),
     FIELD(3, UINT, key_history, tasks, "tasks"),
     FIELD(4, UINT, key_history, started_id, "started_id"),
+    FIELD(5, UINT, key_history, claimed_id, "claimed_id"),
+    FIELD(6, BOOL, key_history, is_exclusive, "is_exclusive"),
 };
 static const struct record history_record = RECORD("key_history_row", key_history, history_fields);
 
@@ -87,24 +91,37 @@ void key_history_leave(struct apply *apply, struct task *task)
     save(apply, &key, &history);
 }
 
-static void note_start(struct apply *apply, const struct task *task)
+/* Returns whether the key is exclusive. */
+static bool note_start(struct apply *apply, const struct task *task)
 {
     struct key key;
     struct key_history history = load(apply, task, &key);
-    if (history.started >= task->key_order) return;
-    history.started = task->key_order;
-    history.started_id = task->dedup == DEDUP_WAITING ? task->id : 0;
-    save(apply, &key, &history);
+    bool is_newer = task->key_order > history.started;
+    if (is_newer) {
+        history.started = task->key_order;
+        history.started_id = task->dedup == DEDUP_WAITING ? task->id : 0;
+    }
+    if (is_newer || history.claimed_id != task->id) {
+        history.claimed_id = task->id;
+        save(apply, &key, &history);
+    }
+    return history.is_exclusive;
 }
 
-void key_history_note_state(struct apply *apply, struct task *task)
+void key_history_adopt(struct apply *apply, struct task *task)
+{
+    key_history_renew(apply, task);
+    if (task->key_order) note_start(apply, task);
+}
+
+bool key_history_note_state(struct apply *apply, struct task *task)
 {
     if (task_is_terminal(task->state) && task->state != TASK_DEAD) {
         key_history_leave(apply, task);
-        return;
+        return false;
     }
     if (task->owns_key && !task->key_order) key_history_renew(apply, task);
-    if (task->state == TASK_CLAIMED && task->key_order && !task->original) note_start(apply, task);
+    return task->state == TASK_CLAIMED && task->key_order && !task->original && note_start(apply, task);
 }
 
 struct key_position key_history_position(struct apply *apply, const struct task *task)
@@ -112,15 +129,30 @@ struct key_position key_history_position(struct apply *apply, const struct task 
     struct key key;
     if (!task->key_order) return (struct key_position){0};
     struct key_history history = load(apply, task, &key);
-    return (struct key_position){
-        .is_outdated = task->key_order<history.started, .predecessor = task->key_order> history.started
-                           ? history.started_id
-                           : 0};
+    bool follows = task->key_order > history.started && task->id != history.started_id;
+    return (struct key_position){.is_outdated = task->key_order < history.started,
+                                 .predecessor = follows ? history.started_id : 0};
 }
 
 bool task_is_outdated(struct apply *apply, const struct task *task)
 {
     return key_history_position(apply, task).is_outdated;
+}
+
+uint64_t key_history_last_claimed(struct apply *apply, struct slice queue, struct slice key)
+{
+    struct key row;
+    return load(apply, &(struct task){.queue = queue, .key = key}, &row).claimed_id;
+}
+
+bool key_history_make_exclusive(struct apply *apply, const struct task *task)
+{
+    struct key key;
+    struct key_history history = load(apply, task, &key);
+    if (history.is_exclusive || !history.tasks) return false;
+    history.is_exclusive = true;
+    save(apply, &key, &history);
+    return true;
 }
 
 void key_history_check(struct apply *apply, uint64_t tasks)

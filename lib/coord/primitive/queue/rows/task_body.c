@@ -21,6 +21,7 @@ static const struct field body_fields[] = {
     FIELD(4, BOOL, task_body, is_letter, "is_letter"),
     FIELD(5, JSON, task_body, content.headers, "headers", .level = 6),
     FIELD(10, RECORD, task_body, source, "source", .record = &source_record, .level = 11),
+    FIELD(11, UINT, task_body, nominal_ms, "nominal_ms", .level = 11),
     TASK_CONTENT_FIELDS(task_body, content) /* 50 to 59 */
 };
 const struct record task_body_record = RECORD("task_body_row", task_body, body_fields);
@@ -40,7 +41,7 @@ void task_put_body(struct apply *apply, struct task *task, const struct task_bod
     struct key key;
     const struct slice payload = body->content.payload;
     if (payload.size > QUEUE_PLAIN_PAYLOAD_MAX || task_content_size(&body->content) > payload.size ||
-        body->after.count || body->origin.size || body->is_letter)
+        body->after.count || body->origin.size || body->is_letter || body->nominal_ms)
         task->is_plain = false;
     task->plain_payload = task->is_plain ? payload : slice_of(NULL, 0);
     if (!task->is_plain) row_put(apply, task_row_key(&key, KEY_TASK_BODY, task->id), &task_body_record, body);

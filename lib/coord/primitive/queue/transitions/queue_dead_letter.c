@@ -46,6 +46,7 @@ static void send_letter(struct queue *queue, struct task *task, const struct tas
     struct task_spec spec = {.options = dead_letter_options(task, body),
                              .origin = arena_printf(apply->arena, "%.*s/%llu", SLICE_ARGS(queue->name),
                                                     (unsigned long long)task->id),
+                             .nominal_ms = body->nominal_ms,
                              .is_letter = true,
                              .had_parents = body->after.count,
                              .original = linked ? task : NULL};

@@ -385,6 +385,11 @@ void lane_block_key(struct queue *queue, struct task *task)
     put(&lane);
 }
 
+bool lane_key_is_blocked(struct queue *queue, struct slice key)
+{
+    return is_blocked(queue, LANE_KEY, key);
+}
+
 void lane_unblock_key(struct queue *queue, struct task *task)
 {
     struct lane_hand lane = take(queue, LANE_KEY, task->key);

@@ -44,6 +44,7 @@ void lane_occupy_all(struct queue *queue, struct task *task);
 /* A task that owns its deduplication key is the only one that runs with it. If it loses the key while its worker may
  * still be working, it blocks the key's lane instead. The caller stores the task. */
 void lane_block_key(struct queue *queue, struct task *task);
+bool lane_key_is_blocked(struct queue *queue, struct slice key);
 void lane_unblock_key(struct queue *queue, struct task *task);
 /* Admits waiting tasks to the lanes after `after`, whose limits may have changed. It defers all but a few lanes. */
 void queue_look_at_lanes(struct queue *queue, struct slice after);

@@ -269,6 +269,7 @@ static bool enqueue_again(struct redrive *redrive, struct queue *source, const s
     struct enqueued made;
     struct slice detail;
     struct task_spec spec = {.options = dead_letter_options(copy, body),
+                             .nominal_ms = body->nominal_ms,
                              .moved_from = task_is_needed(copy) ? (struct slice){0} : copy->queue};
     spec.options.duplicate = DUPLICATE_REJECT;
     if (body->source) inherit_conditions(source->apply, body->source, &spec);

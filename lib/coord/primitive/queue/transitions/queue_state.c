@@ -13,6 +13,7 @@
 #include "coord/primitive/queue/transitions/queue_event.h"
 #include "coord/primitive/queue/transitions/queue_lane.h"
 #include "coord/primitive/queue/transitions/queue_ready.h"
+#include "coord/primitive/queue/transitions/task_debounce.h"
 #include "coord/primitive/queue/transitions/task_key.h"
 #include "coord/primitive/queue/transitions/task_retention.h"
 #include "coord/primitive/queue/rows/key_history.h"
@@ -71,7 +72,7 @@ static void arrive(struct queue *queue, struct task *task, enum task_state state
         if (!back) task->rank = task_rank(queue, task, apply->time_ms);
         lane_enter(queue, task);
     }
-    if (task->key.size) key_history_note_state(apply, task);
+    if (task->key.size && key_history_note_state(apply, task)) lane_block_key(queue, task);
     if (task->schedule.size) slot_note_state(apply, task);
     if (task->owns_key &&
         (task_is_terminal(state) || (state == TASK_CLAIMED && task->dedup == DEDUP_WAITING)))
@@ -155,7 +156,7 @@ bool task_hold_back(struct queue *queue, struct task *task)
         task_enter(queue, task, state);
     else if (was_aside)
         task_put(queue->apply, task);
-    return state != TASK_READY;
+    return state != TASK_READY || debounce_hold_back(queue, task);
 }
 
 void task_return(struct queue *queue, struct task *task)

@@ -17,6 +17,7 @@
 #include "coord/primitive/queue/transitions/queue_ready.h"
 #include "coord/primitive/queue/transitions/queue_state.h"
 #include "coord/primitive/queue/transitions/task_attempt.h"
+#include "coord/primitive/queue/transitions/task_debounce.h"
 #include "coord/primitive/queue/transitions/task_key.h"
 #include "coord/primitive/queue/rows/key_history.h"
 #include "coord/primitive/queue/transitions/task_ancestors.h"
@@ -86,6 +87,7 @@ static void replace_start(struct queue *queue, const struct task_options *option
     if (task->attempts || !sets_start(queue, options)) return;
     if (task->state != TASK_READY || rule_holds(queue->apply, RULE_REPLACED_TASKS))
         set_start(queue, options, task);
+    debounce_limit_start(queue->apply, options, task);
 }
 
 /* Returns whether the task would keep a start time that is not before its new deadline. */
@@ -238,6 +240,7 @@ static enum outcome answer_duplicate(struct queue *queue, const struct task_spec
         }
         if (!task_usage_admits(queue, spec, owner, detail)) return OUTCOME_STORAGE_QUOTA;
         replace(queue, spec, parents, owner);
+        if (spec->options.debounce_ms) debounce_make_exclusive(queue, owner);
         made->replaced = true;
     }
     queue->row.deduplicated++;
@@ -298,6 +301,7 @@ static bool is_there(struct queue *queue, const struct task_spec *spec, struct l
     if (dedup_of(queue, &spec->options) == DEDUP_OFF || !task_key_owner(queue, spec->options.key, owner) ||
         task_gives_key_up(apply, owner))
         return false;
+    if (spec->options.debounce_ms && owner->state == TASK_CLAIMED) return false;
     if (spec->follows_runs && slice_equal(spec->schedule, owner->schedule)) return false;
     if (rule_holds(apply, RULE_NEWEST_OF_KEY)) return !ancestors_include(apply, parents, owner);
     return !(rule_holds(apply, RULE_KEY_PASSES_TO_CHILD) &&
@@ -339,7 +343,8 @@ static void make(struct queue *queue, const struct task_spec *spec, struct list 
                         .dedup = spec->options.key.size ? dedup : 0,
                         .on_dep_fail =
                             spec->options.on_dep_fail ? spec->options.on_dep_fail : DEP_FAIL_CANCEL};
-    struct task_body body = {spec->options.content, parents, spec->origin, spec->is_letter, NULL};
+    struct task_body body = {spec->options.content, parents, spec->origin,
+                             spec->is_letter,       NULL,    spec->nominal_ms};
     if (spec->original) body.source = conditions_of(apply, spec->original, spec->had_parents);
     if (spec->original) inherit_failure(queue, &task, spec->original);
     set_start(queue, &spec->options, &task);
@@ -348,6 +353,7 @@ static void make(struct queue *queue, const struct task_spec *spec, struct list 
     enum task_state state = first_state(apply, &task);
     if (task.owns_key) task_take_key(queue, &task);
     task_begin(queue, &task, &body, state);
+    if (spec->options.debounce_ms) debounce_make_exclusive(queue, &task);
     if (over.size) task_cancel(queue, &task, over);
     made->id = task_id_text(apply, task.id);
     made->state = task.state;
@@ -366,6 +372,7 @@ enum outcome queue_add(struct queue *queue, const struct task_spec *spec, struct
         *detail = SLICE("the queue is being deleted; retry when the deletion has finished");
     if (queue->row.deleting || (queue->row.draining && !letter)) return OUTCOME_QUEUE_DRAINING;
     if (!read_parents(queue->apply, spec->options.after, &parents, detail)) return OUTCOME_TASK_NOT_FOUND;
+    if (debounce_confuses_names(queue, &spec->options, parents, made, detail)) return OUTCOME_TASK_DUPLICATE;
     if (is_there(queue, spec, parents, &owner))
         return answer_duplicate(queue, spec, parents, &owner, made, detail);
     if (queue->config.max_len && queue_length(&queue->row) >= queue->config.max_len)

@@ -41,6 +41,7 @@ void task_take_key(struct queue *queue, struct task *task)
     key_bytes(&key, task->key);
     if (task_key_owner(queue, task->key, &before)) {
         if (before.state == TASK_CLAIMED && former_must_wait(queue->apply, 0)) lane_block_key(queue, &before);
+        if (before.state == TASK_CLAIMED && !before.key_order) key_history_adopt(queue->apply, &before);
         task_free_key(&before, queue->apply);
         task_put(queue->apply, &before);
     }

@@ -48,6 +48,7 @@ size_t task_show(struct apply *apply, const struct task *task, struct claimed_ta
                                    .group = task->group,
                                    .progress = task->progress,
                                    .origin = body.origin,
+                                   .nominal_ms = body.nominal_ms,
                                    .failures = task->failures,
                                    .losses = task->losses,
                                    .priority = task->priority,

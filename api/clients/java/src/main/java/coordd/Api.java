@@ -2833,8 +2833,9 @@ public final class Api {
             @JsonName("dead_reason") String deadReason,
             Map<String, String> headers,
             String queue,
-            @JsonName("ends_in_ms") Duration endsIn) {
-        public ClaimedTask(String id, long token, Json payload, long attempt, long attempts, long failures, long losses, long priority, String key, String group, String lease, Duration expiresIn, String enqueuedAt, Duration timeout, String deadline, Json progress, String origin, List<TaskInput> inputs, String error, String deadReason, Map<String, String> headers, String queue) { this(id, token, payload, attempt, attempts, failures, losses, priority, key, group, lease, expiresIn, enqueuedAt, timeout, deadline, progress, origin, inputs, error, deadReason, headers, queue, null); }
+            @JsonName("ends_in_ms") Duration endsIn,
+            String nominal) {
+        public ClaimedTask(String id, long token, Json payload, long attempt, long attempts, long failures, long losses, long priority, String key, String group, String lease, Duration expiresIn, String enqueuedAt, Duration timeout, String deadline, Json progress, String origin, List<TaskInput> inputs, String error, String deadReason, Map<String, String> headers, String queue) { this(id, token, payload, attempt, attempts, failures, losses, priority, key, group, lease, expiresIn, enqueuedAt, timeout, deadline, progress, origin, inputs, error, deadReason, headers, queue, null, null); }
     }
 
     public record QueueClaimed(
@@ -3024,6 +3025,9 @@ public final class Api {
         public QueueEnqueueArgs dedup(String dedup) { return with("dedup", dedup); }
         public QueueEnqueueArgs duplicate(String duplicate) { return with("duplicate", duplicate); }
         public QueueEnqueueArgs headers(Map<String, String> headers) { return with("headers", headers); }
+        public QueueEnqueueArgs debounce(Duration debounce) { return with("debounce", debounce); }
+        public QueueEnqueueArgs maxDelay(Duration maxDelay) { return with("max_delay", maxDelay); }
+        public QueueEnqueueArgs named(boolean named) { return with("named", named); }
     }
 
     public record TaskEnqueued(
@@ -3151,8 +3155,9 @@ public final class Api {
             Map<String, String> headers,
             @JsonName("next_grant_in_ms") Duration nextGrantIn,
             @JsonName("result_truncated") boolean resultTruncated,
+            String nominal,
             String warning) {
-        public Task(String id, String queue, String state, Json payload, long priority, String key, String group, long attempts, long failures, long losses, long releases, String worker, String error, String deadReason, boolean cancelRequested, String cancelReason, String enqueuedAt, String since, String notBefore, Long token, String lease, Duration expiresIn, Json result, Json progress, long maxAttempts, long maxLosses, List<String> after, long needs, String onDepFail, long dependants, String origin, String expires, String deadline, Duration timeout, List<QueueAttempt> history, long revision, String by, Map<String, String> headers, String warning) { this(id, queue, state, payload, priority, key, group, attempts, failures, losses, releases, worker, error, deadReason, cancelRequested, cancelReason, enqueuedAt, since, notBefore, token, lease, expiresIn, result, progress, maxAttempts, maxLosses, after, needs, onDepFail, dependants, origin, expires, deadline, timeout, history, revision, by, headers, null, false, warning); }
+        public Task(String id, String queue, String state, Json payload, long priority, String key, String group, long attempts, long failures, long losses, long releases, String worker, String error, String deadReason, boolean cancelRequested, String cancelReason, String enqueuedAt, String since, String notBefore, Long token, String lease, Duration expiresIn, Json result, Json progress, long maxAttempts, long maxLosses, List<String> after, long needs, String onDepFail, long dependants, String origin, String expires, String deadline, Duration timeout, List<QueueAttempt> history, long revision, String by, Map<String, String> headers, String warning) { this(id, queue, state, payload, priority, key, group, attempts, failures, losses, releases, worker, error, deadReason, cancelRequested, cancelReason, enqueuedAt, since, notBefore, token, lease, expiresIn, result, progress, maxAttempts, maxLosses, after, needs, onDepFail, dependants, origin, expires, deadline, timeout, history, revision, by, headers, null, false, null, warning); }
     }
 
     /** The operation {@code queue.list}. */
@@ -4308,6 +4313,9 @@ public final class Api {
         public QueueEnqueueManyArgsTasksItem dedup(String dedup) { return with("dedup", dedup); }
         public QueueEnqueueManyArgsTasksItem duplicate(String duplicate) { return with("duplicate", duplicate); }
         public QueueEnqueueManyArgsTasksItem headers(Map<String, String> headers) { return with("headers", headers); }
+        public QueueEnqueueManyArgsTasksItem debounce(Duration debounce) { return with("debounce", debounce); }
+        public QueueEnqueueManyArgsTasksItem maxDelay(Duration maxDelay) { return with("max_delay", maxDelay); }
+        public QueueEnqueueManyArgsTasksItem named(boolean named) { return with("named", named); }
     }
 
     /** The operation {@code queue.enqueue_many}. */
