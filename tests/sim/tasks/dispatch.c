@@ -112,6 +112,19 @@ static void check_older_version(const struct known_task *task, const struct know
             "task %llu supersedes task %llu, which has dependants", ID(task), ID(older));
 }
 
+/* Tasks without `debounce` may overlap each other, and a debounced task then waits only for the last one. */
+static void check_runs_alone(const struct known_task *task, const struct known_task *running)
+{
+    if (task->original || running->original || !is_same_work(task->request, running->request)) return;
+    bool must_wait = task->request->options.debounce_ms;
+    for (const struct known_task *other = known.tasks; other; other = other->next)
+        if (other != running && !other->original && other->state && other->token >= running->token &&
+            is_same_work(task->request, other->request))
+            must_wait = false;
+    PROMISE("debounced_task_runs_alone", !must_wait && !running->request->options.debounce_ms,
+            "task %llu overlaps task %llu", ID(task), ID(running));
+}
+
 static void check_other_tasks(const struct known_task *task)
 {
     for (struct known_task *other = known.tasks; other; other = other->next) {
@@ -119,6 +132,7 @@ static void check_other_tasks(const struct known_task *task)
         if (other->id < task->id && in_same_group(task, other)) check_group_order(task, other);
         check_older_version(task, other);
         if (other->state != TASK_CLAIMED) continue;
+        check_runs_alone(task, other);
         PROMISE("schedule_does_not_overlap", !in_same_slot(task, other), "task %llu overlaps task %llu",
                 ID(task), ID(other));
         PROMISE("completed_once", other->request != task->request, "tasks %llu and %llu run the same request",
@@ -223,7 +237,8 @@ static bool is_limited(const struct known_task *task)
     for (struct known_task *other = known.tasks; other; other = other->next) {
         limited |= in_same_slot(task, other) && is_unfinished(other);
         limited |= has_same_key(task, other) &&
-                   ((other->state == TASK_CLAIMED && (other->cancel_index || other->shares_key)) ||
+                   ((other->state == TASK_CLAIMED &&
+                     (other->cancel_index || other->shares_key || was_debounced(other->request))) ||
                     (awaits_retry(other) && task->queue->config.key_concurrency));
     }
     return limited;

@@ -84,6 +84,7 @@ static void follow_shared_key(struct known_task *task)
             continue;
         if (task->request->after_count || other->request->after_count || (task->schedule && other->schedule))
             task->shares_key = other->shares_key = true;
+        other->shares_key |= task->request->options.debounce_ms && other->state == TASK_CLAIMED;
     }
 }
 

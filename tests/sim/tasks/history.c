@@ -30,6 +30,7 @@ enum feature {
     KEYS,
     REPLACEMENTS,
     DEDUP_MODES,
+    DEBOUNCING,
     DEPENDENCIES,
     DELAYS,
     DEADLINES,
@@ -124,7 +125,11 @@ static void add_task(struct line *line, size_t earlier)
 {
     add(line, " payload=%u", ++last_payload);
     if (sometimes(GROUPS, 80)) add(line, " group=%s", ONE_OF("g", "g", "h"));
-    if (sometimes(KEYS, 60) || sometimes(REPLACEMENTS, 60)) {
+    bool debounces = sometimes(DEBOUNCING, 70);
+    if (debounces) {
+        add(line, " key=%s debounce=%s", ONE_OF("k", "k", "l"), ONE_OF("100ms", "1s", "5s"));
+        if (draw(2)) add(line, " max_delay=%s", ONE_OF("5s", "7s"));
+    } else if (sometimes(KEYS, 60) || sometimes(REPLACEMENTS, 60)) {
         add(line, " key=%s", ONE_OF("k", "k", "l"));
         if (sometimes(DEDUP_MODES, 50)) add(line, " dedup=%s", ONE_OF("live", "waiting", "waiting", "off"));
         if (!strstr(line->text, "=off") && sometimes(REPLACEMENTS, 70))
@@ -139,7 +144,10 @@ static void add_task(struct line *line, size_t earlier)
         }
         if (draw(3)) add(line, " on_dep_fail=%s", ONE_OF("run", "hold", "hold"));
     }
-    if (sometimes(DELAYS, 35)) add(line, " delay=%s", ONE_OF("5s", "30s"));
+    if (!debounces && sometimes(DELAYS, 35)) {
+        add(line, " delay=%s", ONE_OF("5s", "30s"));
+        if (strstr(line->text, "=replace") && draw(2)) add(line, " max_delay=30s");
+    }
     if (sometimes(DEADLINES, 40)) add(line, " deadline=%s", ONE_OF("8s", "40s"));
     if (sometimes(TTLS, 30)) add(line, " ttl=9s");
     if (sometimes(TIMEOUTS, 40)) add(line, " timeout=6s");

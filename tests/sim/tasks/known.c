@@ -30,7 +30,7 @@ struct known_task *known_task(uint64_t id, struct known_queue *queue)
         if (task->id == id) return task;
     PROMISE("nothing_vanishes", queue, "task %llu was never created", (unsigned long long)id);
     struct known_task *task = memory_new(sizeof *task);
-    *task = (struct known_task){.next = known.tasks, .id = id, .queue = queue};
+    *task = (struct known_task){.next = known.tasks, .id = id, .queue = queue, .made_ms = machine_now_ms()};
     return known.tasks = task;
 }
 
@@ -44,9 +44,11 @@ struct known_request *known_add_request(struct known_queue *queue, const struct 
                                .queue = queue,
                                .options = *options,
                                .at_ms = now_ms,
-                               .start_ms = now_ms + options->delay_ms,
+                               .start_ms = now_ms + options->delay_ms + options->debounce_ms,
                                .deadline_ms = options->deadline_ms ? now_ms + options->deadline_ms : 0};
     if (!options->dedup) request->options.dedup = options->key.size ? queue->config.dedup : DEDUP_OFF;
+    if (options->debounce_ms) request->options.dedup = DEDUP_WAITING;
+    if (!options->max_delay_ms) request->options.max_delay_ms = 10 * options->debounce_ms;
     if (!options->max_attempts) request->options.max_attempts = queue->config.max_attempts;
     return known.requests = request;
 }
@@ -97,6 +99,13 @@ bool is_superseded(const struct known_request *request)
 {
     for (struct known_request *other = known.requests; other; other = other->next)
         if (other->number > request->number && is_same_work(request, other)) return true;
+    return false;
+}
+
+bool was_debounced(const struct known_request *request)
+{
+    for (struct known_request *other = known.requests; other; other = other->next)
+        if (other->options.debounce_ms && is_same_work(request, other)) return true;
     return false;
 }
 

@@ -34,7 +34,8 @@ struct known_request {
     struct known_request *next;
     uint64_t number; /* It increases with each request. */
     struct known_queue *queue;
-    struct task_options options; /* `dedup` has its effective value, and `after` is unused. */
+    struct task_options
+        options; /* `dedup` and `max_delay` have their effective values, and `after` is unused. */
     uint64_t at_ms, start_ms, deadline_ms;
     struct known_task *after[AFTER_MAX];
     size_t after_count;
@@ -44,14 +45,15 @@ struct known_request {
 
 struct known_task {
     struct known_task *next;
-    uint64_t id, state, made_index;
+    uint64_t id, state, made_index, made_ms;
     struct known_queue *queue;
     struct known_request *request;
     struct known_request *replacement; /* The current entry has accepted it, but not reported it yet. */
     struct known_schedule *schedule;
     struct known_task *original, *copy; /* They link a dead task and its dead-letter copy. */
     bool deleted, has_failed, was_claimed;
-    bool shares_key;       /* A later step with the same key was accepted while the task was unfinished. */
+    bool
+        shares_key; /* A later step or a debounced change with its key was accepted while it was unfinished. */
     uint64_t cancel_index; /* The entry that accepted a cancellation. */
     bool needs_successor;  /* Its schedule has cancelled it in the current entry. */
     uint64_t token;        /* Of the latest claim. */
@@ -94,6 +96,8 @@ bool has_former_worker(void);
 /* Whether both requests are versions of the same work. */
 bool is_same_work(const struct known_request *one, const struct known_request *other);
 bool is_superseded(const struct known_request *request);
+/* Whether a request has debounced this work. */
+bool was_debounced(const struct known_request *request);
 bool in_same_group(const struct known_task *one, const struct known_task *other);
 bool has_same_key(const struct known_task *one, const struct known_task *other);
 /* Whether both are runs of a schedule that forbids overlaps. */

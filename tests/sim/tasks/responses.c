@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/min_max.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/txn/txn.h"
 #include "tests/sim/tasks/dispatch.h"
@@ -40,7 +41,8 @@ static bool waits_for(const struct known_request *request, const struct known_ta
 static void inherit(struct known_request *request, const struct known_request *old)
 {
     if (!request->options.group.size) request->options.group = old->options.group;
-    if (!request->options.delay_ms && !old->started && !old->forced) request->start_ms = old->start_ms;
+    if (request->start_ms == request->at_ms && !old->started && !old->forced)
+        request->start_ms = old->start_ms;
     if (request->after_count) return;
     memcpy(request->after, old->after, sizeof request->after);
     request->after_count = old->after_count;
@@ -63,12 +65,16 @@ static void follow_enqueue(struct known_queue *queue, const struct task_options 
             "task %llu absorbs a request whose key it does not hold", ID(task));
     PROMISE("later_step_is_no_duplicate", !waits_for(request, task),
             "task %llu absorbs a request that depends on it", ID(task));
+    PROMISE("debounce_keeps_the_last_value", response->replaced || !options->debounce_ms,
+            "task %llu drops a debounced request", ID(task));
     PROMISE("own_payload",
-            response->replaced ==
-                (options->duplicate == DUPLICATE_REPLACE && response->state != TASK_CLAIMED),
+            options->debounce_ms || response->replaced == (options->duplicate == DUPLICATE_REPLACE &&
+                                                           response->state != TASK_CLAIMED),
             "the response is wrong about the replacement of task %llu", ID(task));
     if (response->replaced) {
         inherit(request, latest_request(task));
+        if (request->options.max_delay_ms)
+            request->start_ms = lesser(request->start_ms, task->made_ms + request->options.max_delay_ms);
         task->replacement = request;
     } else {
         known.requests = request->next; /* The request was dropped. */

@@ -37,9 +37,10 @@ static void check_task(const struct known_task *task)
     PROMISE("dead_task_is_copied",
             task->state != TASK_DEAD || task->deleted || task->copy || !task->queue->config.dead_letter.size,
             "task %llu has no copy", ID(task));
-    PROMISE("own_backoff",
-            task->state != TASK_SCHEDULED || task->claims || request->start_ms > machine_now_ms(),
-            "task %llu waits beyond its start", ID(task));
+    bool is_late = task->state == TASK_SCHEDULED && !task->claims && request->start_ms <= machine_now_ms();
+    PROMISE("max_delay_holds", !is_late || !request->options.max_delay_ms,
+            "task %llu is postponed for too long", ID(task));
+    PROMISE("own_backoff", !is_late, "task %llu waits beyond its start", ID(task));
     PROMISE("not_after_its_deadline", !is_unfinished(task) || !is_past_deadline(request),
             "task %llu outlives its deadline", ID(task));
     for (struct known_task *other = task->next; other; other = other->next)
