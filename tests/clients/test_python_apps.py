@@ -115,12 +115,14 @@ async def fail():
 
 with coordd.testing.Node() as node:
     with tracer.start_as_current_span("request"):
-        fail.enqueue()
+        fail.options(group="ann").enqueue()
     node.run_until_empty(app)
 spans = {span.name: span for span in exporter.get_finished_spans()}
 chain = [spans[name] for name in ("request", "send q", "process q", "query")]
 assert [span.parent.span_id for span in chain[1:]] == [span.context.span_id for span in chain[:-1]]
 assert len({span.context.trace_id for span in chain}) == 1 and chain[2].status.description == "declined"
+described = [[span.attributes.get(f"coordd.task.{name}") for name in ("name", "group", "attempt")] for span in chain[1:3]]
+assert described == [["fail", "ann", None], ["fail", "ann", 1]], described
 """
 # In strict mode, mypy reports an "ignore" comment on a line that does not have that error.
 TYPED = """

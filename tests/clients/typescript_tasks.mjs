@@ -282,7 +282,7 @@ describe("tasks and bursts", () => {
     const traced = await startNode({ ...quiet, middleware: [tracing()] });
     test.after(traced.stop);
     const last = defineTask("last", { queue: "b" }, () => Promise.reject(new Permanent("no")));
-    const first = defineTask("first", { queue: "a" }, (args, _, client) => client.enqueueMany(last, [args]));
+    const first = defineTask("first", { queue: "a" }, (args, _, client) => client.enqueueMany(last, [args], { group: "ann" }));
     await trace.getTracer("test").startActiveSpan("request", (span) => traced.client.enqueue(first, {}).finally(() => span.end()));
     await traced.drain([last, first]);
     const names = ["request", "send a", "process a", "send b", "process b"];
@@ -290,7 +290,8 @@ describe("tasks and bursts", () => {
     for (const index of range(4)) assert.equal(spans[index + 1].parentSpanContext.spanId, spans[index].spanContext().spanId);
     assert.deepEqual([spans[3].kind, spans[4].kind], [SpanKind.PRODUCER, SpanKind.CONSUMER]);
     assert.equal(spans[4].status.code, SpanStatusCode.ERROR);
-    assert.deepEqual(spans[3].attributes, spans[4].attributes);
+    assert.deepEqual({ ...spans[3].attributes, "coordd.task.attempt": 1 }, spans[4].attributes);
+    assert.deepEqual([spans[4].attributes["coordd.task.name"], spans[4].attributes["coordd.task.group"]], ["last", "ann"]);
   });
 
   it("makes any client of the process lose a lock", async () => {

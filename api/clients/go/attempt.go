@@ -26,9 +26,11 @@ const (
 func (w *worker) accept(d delivery) {
 	for i, g := range d.grants {
 		claim := d.tasks[i]
+		nominal, _ := time.Parse(time.RFC3339, claim.Nominal) // Null becomes the zero time.
 		w.client.keep(g)
 		w.start(&RawTask{
 			Grant: g, Queue: d.queue, ID: claim.ID, Payload: claim.Payload, Headers: claim.Headers, Attempt: claim.Attempt, Claim: claim,
+			Nominal: nominal,
 		})
 	}
 }

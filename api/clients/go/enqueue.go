@@ -15,6 +15,13 @@ const enqueueItems, enqueueDependencies = 1000, 10_000 // The most that a node a
 // WithDelay makes a task wait for this time before a worker can claim it.
 func WithDelay(delay time.Duration) Option { return WithArgument("delay", delay) }
 
+// Debounce processes the latest payload of the task's key, once no call has replaced it for this time.
+// Set the key with WithArgument.
+func Debounce(quiet time.Duration) Option { return WithArgument("debounce", quiet) }
+
+// MaxDelay limits how long replacements can postpone a task. With Debounce, the default is 10 times its duration.
+func MaxDelay(limit time.Duration) Option { return WithArgument("max_delay", limit) }
+
 // WithHeader adds a header to a task, or to the tasks of a schedule.
 func WithHeader(name, value string) Option {
 	return func(o *callOptions) {
@@ -33,13 +40,21 @@ func (o *callOptions) copyHeaders() map[string]string {
 	return headers
 }
 
+func (o *callOptions) newTask(queue string, payload any) *NewTask {
+	group, _ := o.arguments["group"].(string)
+	return &NewTask{Queue: queue, Group: group, Payload: payload, Headers: o.copyHeaders()}
+}
+
 // argumentsWith omits empty headers.
-func (t *NewTask) argumentsWith(options api.Args) api.Args {
+func (t *NewTask) argumentsWith(o callOptions) api.Args {
 	arguments := api.Args{}
 	if t.Payload != nil {
 		arguments["payload"] = document{t.Payload}
 	}
-	maps.Copy(arguments, options)
+	maps.Copy(arguments, o.arguments)
+	if o.named && arguments["debounce"] != nil {
+		arguments["named"] = true // The node then compares the names.
+	}
 	if delete(arguments, "headers"); len(t.Headers) > 0 {
 		arguments["headers"] = t.Headers
 	}
@@ -54,9 +69,9 @@ func (c *Client) Enqueue(ctx context.Context, queue string, payload any, options
 
 func (c *Client) enqueue(ctx context.Context, queue string, payload any, options []Option) (outcome Enqueued, err error) {
 	o := optionsOf(api.Args{"queue": queue}, options)
-	task := &NewTask{Queue: queue, Payload: payload, Headers: o.copyHeaders()}
+	task := o.newTask(queue, payload)
 	err = c.aroundEnqueue(ctx, []*NewTask{task}, func(ctx context.Context) error {
-		o.arguments = task.argumentsWith(o.arguments)
+		o.arguments = task.argumentsWith(o)
 		responses, err := c.guardKey(ctx, task, o, func() ([]enqueueResponse, error) {
 			responses := make([]enqueueResponse, 1)
 			return responses, c.call(ctx, "queue.enqueue", o, &responses[0])
@@ -79,7 +94,7 @@ func EnqueueMany[T any](ctx context.Context, c *Client, queue string, payloads [
 	for len(ids) < len(payloads) && err == nil {
 		tasks := make([]*NewTask, min(len(payloads)-len(ids), enqueueItems))
 		for i := range tasks {
-			tasks[i] = &NewTask{Queue: queue, Payload: payloads[len(ids)+i], Headers: o.copyHeaders()}
+			tasks[i] = o.newTask(queue, payloads[len(ids)+i])
 		}
 		unsent := tasks
 		err = c.aroundEnqueue(ctx, tasks, func(ctx context.Context) error {
@@ -107,7 +122,7 @@ func (c *Client) enqueueBatch(ctx context.Context, queue string, tasks []*NewTas
 	var items []json.RawMessage
 	for size := 0; len(items) < len(tasks); {
 		var item json.RawMessage
-		arguments, err := convertAll(tasks[len(items)].argumentsWith(o.arguments))
+		arguments, err := convertAll(tasks[len(items)].argumentsWith(o))
 		if err == nil {
 			item, err = encodeJSON(arguments)
 		}

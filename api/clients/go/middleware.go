@@ -17,6 +17,7 @@ type NewTask struct {
 	Payload any               // For a named task, this is a Named[any].
 	Headers map[string]string // It is never nil.
 	ID      string            // It is set when the task has been enqueued.
+	Group   string            // The task group, if any.
 }
 
 func (c *Client) aroundHandler(handle rawHandler) rawHandler {

@@ -60,6 +60,21 @@ func (n NamedTask[A, R]) Result(ctx context.Context, c *Client, id string) (R, e
 	return Result[R](ctx, c, n.queue(), id)
 }
 
+// Status reads the task, which includes its State and Progress.
+func (n NamedTask[A, R]) Status(ctx context.Context, c *Client, id string) (api.Task, error) {
+	return Call(ctx, c, api.QueueGetTaskArgs{Queue: n.queue(), ID: id})
+}
+
+// Cancel cancels the task, or asks its worker to stop. It returns false if the task has already finished.
+// WithArgument sets "reason" or "grace".
+func (n NamedTask[A, R]) Cancel(ctx context.Context, c *Client, id string, options ...Option) (bool, error) {
+	_, err := Call(ctx, c, api.QueueCancelArgs{Queue: n.queue(), ID: id}, options...)
+	if refusal(err).Code == "task_over" {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // Every makes a schedule run at a fixed interval.
 func Every(interval time.Duration) Option { return WithArgument("every", interval) }
 

@@ -26,6 +26,7 @@ type Task[T any] struct {
 	Claim   api.ClaimedTask // Everything that the node sent, such as Progress and Inputs.
 	Queue   string
 	Headers map[string]string
+	Nominal time.Time // The time for which a schedule created the task. It is zero for manual runs and for other tasks.
 }
 
 // A RawTask is a task whose payload has not been decoded.
@@ -34,7 +35,9 @@ type RawTask = Task[json.RawMessage]
 type rawHandler = func(context.Context, *RawTask) (any, error)
 
 func withPayload[T any](t *RawTask, payload T) *Task[T] {
-	return &Task[T]{Grant: t.Grant, ID: t.ID, Payload: payload, Attempt: t.Attempt, Claim: t.Claim, Queue: t.Queue, Headers: t.Headers}
+	return &Task[T]{
+		Grant: t.Grant, ID: t.ID, Payload: payload, Attempt: t.Attempt, Claim: t.Claim, Queue: t.Queue, Headers: t.Headers, Nominal: t.Nominal,
+	}
 }
 
 // Progress stores a checkpoint, which the next attempt finds in Claim.Progress.

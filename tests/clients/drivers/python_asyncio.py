@@ -127,6 +127,14 @@ async def perform(scope, do, client=None, target=None, **options):
         case "job":
             task = common.named(app_clients[client], options)
             return common.format_job(await task.aenqueue(*common.parse_values(**options["arguments"])))
+        case "changes":
+            task = common.named(app_clients[client], options)
+            jobs = await asyncio.gather(*(task.aenqueue(*common.parse_values(**each)) for each in options["arguments"]))
+            return [job.id for job in jobs]
+        case "status":
+            return common.format_status(await common.named(app_clients[client], options).job(options["task"]).astatus())
+        case "cancel_job":
+            return await common.named(app_clients[client], options).job(options["task"]).acancel(reason=options["reason"])
         case "result":
             return common.format_values(await common.named(app_clients[client], options).job(options["task"]).aresult())
         case "schedule":

@@ -118,6 +118,12 @@ def perform(scope, do, client=None, target=None, **options):
             return [job.id for job in task.app.enqueue_many(task.prepare(*each) for each in calls)]
         case "job":
             return common.format_job(common.named(c, options).enqueue(*common.parse_values(**options["arguments"])))
+        case "changes":
+            return [common.named(c, options).enqueue(*common.parse_values(**each)).id for each in options["arguments"]]
+        case "status":
+            return common.format_status(common.named(c, options).job(options["task"]).status())
+        case "cancel_job":
+            return common.named(c, options).job(options["task"]).cancel(reason=options["reason"])
         case "result":
             return common.format_values(common.named(c, options).job(options["task"]).result())
         case "schedule":

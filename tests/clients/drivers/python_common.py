@@ -12,6 +12,7 @@ import time
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from typing import Any
 from uuid import UUID
 
 import coordd
@@ -156,7 +157,7 @@ class Announce(coordd.Middleware):
 
     @contextmanager
     def handle(self, task):
-        emit(self.id, "task", task=task.id, headers=task.headers)
+        emit(self.id, "task", task=task.id, headers=task.headers, nominal=task.nominal and task.nominal.isoformat())
         yield
 
 
@@ -193,8 +194,12 @@ def serving(id, settings, tasks, asynchronous):
 
 
 def named(client, options):
-    given = {name: options[name] for name in options.keys() & {"headers", "key", "duplicate", "after"}}
+    given = {name: options[name] for name in options.keys() & {"headers", "key", "duplicate", "after", "debounce", "max_delay", "group"}}
     return declare(coordd.App(client), options["name"], options["queue"], False).options(**given)
+
+
+def format_status(task: Any) -> dict[str, Any]:
+    return {"state": task["state"], "progress": task["progress"]}
 
 
 def format_job(job):

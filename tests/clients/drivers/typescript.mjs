@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { codec, Coordd, defineTask, Held, Lost, Permanent, Refused, Release, Retry, Unavailable, Unknown } from "coordd";
 
 const KINDS = { held: Held, lost: Lost, refused: Refused, unavailable: Unavailable, unknown: Unknown, invalid: TypeError };
-const DURATIONS = ["ttl", "wait", "max_hold", "grace", "timeout", "every", "max_stall", "period", "window"];
+const DURATIONS = ["ttl", "wait", "max_hold", "grace", "timeout", "every", "max_stall", "period", "window", "debounce", "max_delay"];
 const SAMPLE = codec.object({ text: codec.string, count: codec.bigint, at: codec.date, id: codec.uuid });
 const TYPES = {
   integer: codec.bigint, float: codec.number, boolean: codec.boolean, string: codec.string, time: codec.date,
@@ -106,8 +106,8 @@ function sampleTask({ name, queue, type }) {
 const sampleOf = (strings) => ({ ...strings, count: BigInt(strings.count), at: new Date(strings.at) });
 
 const middleware = [{
-  handle({ queue, id, headers }, next) {
-    if (servers.has(queue)) emit(servers.get(queue), "task", { task: id, headers });
+  handle({ queue, id, headers, nominal }, next) {
+    if (servers.has(queue)) emit(servers.get(queue), "task", { task: id, headers, nominal: nominal?.toISOString() });
     return next();
   },
 }];
@@ -186,6 +186,10 @@ const COMMANDS = {
     return c.enqueueMany(sampleTask({ name, queue }), list.map(sampleOf), options);
   },
   job: (_, c, { arguments: args, name, queue, ...options }) => c.submit(sampleTask({ name, queue }), sampleOf(args), options),
+  changes: (_, c, { arguments: list, name, queue, ...options }) =>
+    Promise.all(list.map((each) => c.enqueue(sampleTask({ name, queue }), sampleOf(each), options))),
+  status: (_, c, { task: id, ...task }) => c.status(sampleTask(task), id).then(({ state, progress }) => ({ state, progress })),
+  cancel_job: (_, c, { task: id, reason, ...task }) => c.cancel(sampleTask(task), id, { reason }),
   result: (_, c, { task: id, ...task }) => c.result(sampleTask(task), id).then((got) => ({ ...got, count: String(got.count) })),
   schedule: (_, c, { schedule, names, every, arguments: args, ...task }) => (names
     ? c.scheduleMany(names.map((name) => ({ name, task: sampleTask(task), args: sampleOf(args), every })))

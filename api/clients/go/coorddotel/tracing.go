@@ -4,6 +4,7 @@ package coorddotel
 
 import (
 	"context"
+	"encoding/json"
 
 	"coordd"
 
@@ -21,13 +22,14 @@ const messageID = attribute.Key("messaging.message.id")
 func Middleware(provider trace.TracerProvider) coordd.Middleware {
 	tracer := provider.Tracer(system)
 	propagator := propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{})
-	start := func(ctx context.Context, verb, queue string, kind trace.SpanKind) (context.Context, trace.Span) {
-		return tracer.Start(ctx, verb+" "+queue, trace.WithSpanKind(kind), trace.WithAttributes(
+	start := func(ctx context.Context, verb, queue string, kind trace.SpanKind, task ...attribute.KeyValue) (context.Context, trace.Span) {
+		return tracer.Start(ctx, verb+" "+queue, trace.WithSpanKind(kind), trace.WithAttributes(task...), trace.WithAttributes(
 			attribute.String("messaging.system", system), attribute.String("messaging.destination.name", queue)))
 	}
 	return coordd.Middleware{
 		Enqueue: func(ctx context.Context, task *coordd.NewTask, next func(context.Context) error) error {
-			ctx, span := start(ctx, "send", task.Queue, trace.SpanKindProducer)
+			named, _ := task.Payload.(coordd.Named[any])
+			ctx, span := start(ctx, "send", task.Queue, trace.SpanKindProducer, describe(named.Task, task.Group)...)
 			defer span.End()
 			propagator.Inject(ctx, carrier(task.Headers))
 			err := next(ctx)
@@ -35,13 +37,26 @@ func Middleware(provider trace.TracerProvider) coordd.Middleware {
 			return record(span, err)
 		},
 		Handle: func(ctx context.Context, task *coordd.RawTask, next func(context.Context) (any, error)) (any, error) {
-			ctx, span := start(propagator.Extract(ctx, carrier(task.Headers)), "process", task.Queue, trace.SpanKindConsumer)
+			var named struct{ Task string }
+			_ = json.Unmarshal(task.Payload, &named) // Other payloads have no name.
+			attributes := append(describe(named.Task, task.Claim.Group), attribute.Int64("coordd.task.attempt", task.Attempt))
+			ctx, span := start(propagator.Extract(ctx, carrier(task.Headers)), "process", task.Queue, trace.SpanKindConsumer, attributes...)
 			defer span.End()
 			span.SetAttributes(messageID.String(task.ID))
 			result, err := next(ctx)
 			return result, record(span, err)
 		},
 	}
+}
+
+func describe(name, group string) (attributes []attribute.KeyValue) {
+	if name != "" {
+		attributes = append(attributes, attribute.String("coordd.task.name", name))
+	}
+	if group != "" {
+		attributes = append(attributes, attribute.String("coordd.task.group", group))
+	}
+	return attributes
 }
 
 func record(span trace.Span, err error) error {

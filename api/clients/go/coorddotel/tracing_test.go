@@ -3,6 +3,7 @@ package coorddotel_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"coordd/coorddotel"
 	"coordd/coorddtest"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
@@ -22,7 +24,8 @@ func TestEachAttemptIsAChildOfItsEnqueue(t *testing.T) {
 	node := coorddtest.Start(t)
 	c := node.Connect(coordd.Config{Middleware: []coordd.Middleware{coorddotel.Middleware(provider)}})
 	ctx, request := provider.Tracer("test").Start(context.Background(), "request")
-	if _, err := coordd.EnqueueMany(ctx, c, "mail", []int{1, 2}); err != nil {
+	named := coordd.NamedTask[int, int]{Name: "greet", Queue: "mail"}
+	if _, err := named.EnqueueMany(ctx, c, []int{1, 2}, coordd.WithArgument("group", "ann")); err != nil {
 		t.Fatal(err)
 	}
 	node.DrainWith(func(ctx context.Context) error {
@@ -43,6 +46,14 @@ func TestEachAttemptIsAChildOfItsEnqueue(t *testing.T) {
 		}
 		if process := spans[3+i]; process.Parent().SpanID() != send.SpanContext().SpanID() || process.Status().Code != codes.Error {
 			t.Errorf("%s is not a failed child of its enqueue", process.Name())
+		}
+		for _, wanted := range []attribute.KeyValue{attribute.String("coordd.task.name", "greet"), attribute.String("coordd.task.group", "ann")} {
+			if !slices.Contains(send.Attributes(), wanted) || !slices.Contains(spans[3+i].Attributes(), wanted) {
+				t.Errorf("a span lacks %v", wanted)
+			}
+		}
+		if !slices.Contains(spans[3+i].Attributes(), attribute.Int64("coordd.task.attempt", 1)) {
+			t.Error("a span lacks the attempt")
 		}
 	}
 }

@@ -10,9 +10,10 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from types import GenericAlias
-from typing import Any, Generic, ParamSpec, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
 from . import _background as background
+from . import _flows as flows
 from . import _producer as producer
 from . import _scopes as scopes
 from ._blocking import Client, Task
@@ -27,6 +28,9 @@ from ._time import Duration
 from ._wire import Json, to_json
 from ._worker import Described, OnHung, Worker, unstorable
 from .errors import Refused
+
+if TYPE_CHECKING:
+    from . import types
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -66,6 +70,25 @@ class Job(Generic[R]):
 
     async def aresult(self, *, wait: Duration | None = None) -> R:
         return self._decode(await self.task.app.client._run_async(self._flow(wait)))
+
+    def _read(self) -> "Flow[types.Task]":
+        return flows.call(self.task.app.client._nodes, "queue.get_task", {"queue": self.task.queue, "id": self.id})
+
+    def status(self) -> "types.Task":
+        """Reads the task, which includes its "state" and "progress"."""
+        return self.task.app.client._run(self._read())
+
+    async def astatus(self) -> "types.Task":
+        return await self.task.app.client._run_async(self._read())
+
+    def cancel(self, *, reason: str | None = None, grace: Duration | None = None) -> bool:
+        """Cancels the task, or asks its worker to stop within `grace`. Returns False if the task has already finished."""
+        client = self.task.app.client
+        return client._run(producer.cancel(client._nodes, self.task.queue, self.id, reason, grace))
+
+    async def acancel(self, *, reason: str | None = None, grace: Duration | None = None) -> bool:
+        client = self.task.app.client
+        return await client._run_async(producer.cancel(client._nodes, self.task.queue, self.id, reason, grace))
 
 
 @dataclass(frozen=True)

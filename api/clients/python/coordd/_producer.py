@@ -19,7 +19,7 @@ from ._wire import Json, batch_item
 from .errors import Closed, Error, Refused, TaskFailed, Unavailable, Unknown
 
 BATCH_ITEMS, BATCH_BYTES, BATCH_DEPENDENCIES = 1000, 1_400_000, 10_000
-ORDERED_CALLS = 64  # Ordered enqueues take one round trip each, so further ones bypass them and are batched.
+ORDERED_CALLS = 64  # Ordered enqueues take one round trip each, so further ones of a group bypass them and are batched.
 RESULT_CONNECTIONS = 32  # Further callers that wait for a result poll for it,
 RESULT_POLLS = 1000  # together at most about this often per second.
 
@@ -75,7 +75,12 @@ def handling(middleware: Sequence[Middleware], task: BaseTask[Any]) -> Iterator[
 
 
 def _fields(each: Message) -> Json:
-    return each.options | {"payload": each.payload, "headers": each.headers or None}
+    fields = each.options | {"payload": each.payload, "headers": each.headers or None}
+    return fields | {"named": True} if each.named and _debounces(each) else fields  # The node then compares the names.
+
+
+def _debounces(each: Message) -> bool:
+    return each.options.get("debounce") is not None
 
 
 def _replaces(each: Message) -> bool:
@@ -119,11 +124,12 @@ _groups: "weakref.WeakValueDictionary[object, _Group]" = weakref.WeakValueDictio
 
 
 async def in_order(run: Callable[[Flow[None]], Awaitable[None]], each: Message, flow: Flow[None]) -> None:
-    """Sends the concurrent enqueues of one task group in the order of their calls. `run` is a method of the client."""
-    if not (name := each.options.get("group")):
+    """Sends the concurrent enqueues of one task group or debounced key in the order of their calls. `run` is a client's method."""
+    kind = "key" if _debounces(each) else "group"
+    if not (name := each.options.get(kind)):
         return await run(flow)
-    group = _groups.setdefault((run, asyncio.get_running_loop(), each.queue, str(name)), _Group())
-    if group.calls >= ORDERED_CALLS:
+    group = _groups.setdefault((run, asyncio.get_running_loop(), each.queue, kind, str(name)), _Group())
+    if group.calls >= ORDERED_CALLS and kind == "group":
         return await run(flow)
     failures = group.failures
     group.calls += 1
@@ -136,7 +142,7 @@ async def in_order(run: Callable[[Flow[None]], Awaitable[None]], each: Message, 
         raise
     finally:
         group.calls -= 1
-    raise Unavailable(f"the task was not enqueued, because an earlier task of the group {name!r} got no response")
+    raise Unavailable(f"the task was not enqueued, because an earlier task of the {kind} {name!r} got no response")
 
 
 def _dependency(name: str, messages: Sequence[Message], start: int) -> str:
@@ -184,6 +190,16 @@ def enqueue_many(nodes: Nodes, messages: Sequence[Message], key: str | None, fen
             end += 1
         yield from send(start, end, f"{key}/{start}" if key and start else key)
         start = end
+
+
+def cancel(nodes: Nodes, queue: str, id: str, reason: str | None, grace: Duration | None) -> Flow[bool]:
+    try:
+        yield from flows.call(nodes, "queue.cancel", {"queue": queue, "id": id, "reason": reason, "grace": grace})
+    except Refused as error:
+        if error.code != "task_over":
+            raise
+        return False
+    return True
 
 
 def result(nodes: Nodes, queue: str, id: str, wait: Duration | None) -> Flow[Any]:

@@ -7,6 +7,7 @@ from typing import Any
 
 from ._grants import BaseTask
 from ._producer import Message, Middleware
+from ._task_keys import name_of
 from .errors import Release
 
 __all__ = ["Tracing"]
@@ -21,9 +22,10 @@ class Tracing(Middleware):
         self._tracer = trace.get_tracer("coordd", tracer_provider=tracer_provider)
 
     @contextmanager
-    def _span(self, verb: str, queue: str, kind: Any) -> Iterator[Any]:
+    def _span(self, verb: str, queue: str, kind: Any, **task: object) -> Iterator[Any]:
+        attributes = {f"coordd.task.{name}": value for name, value in task.items() if value}
         span = self._tracer.start_span(f"{verb} {queue}", kind=kind, attributes={
-            "messaging.system": "coordd", "messaging.destination.name": queue})
+            "messaging.system": "coordd", "messaging.destination.name": queue, **attributes})
         try:
             yield span
         except Exception as error:
@@ -37,7 +39,8 @@ class Tracing(Middleware):
     @contextmanager
     def enqueue(self, message: Message) -> Iterator[None]:
         # The span does not become the current one, so the spans of a batch are siblings.
-        with self._span("send", message.queue, trace.SpanKind.PRODUCER) as span:
+        with self._span("send", message.queue, trace.SpanKind.PRODUCER, name=name_of(message.payload),
+                        group=message.options.get("group")) as span:
             propagate.inject(message.headers, trace.set_span_in_context(span))
             yield
             span.set_attribute("messaging.message.id", message.id)
@@ -46,7 +49,8 @@ class Tracing(Middleware):
     def handle(self, task: BaseTask[Any]) -> Iterator[None]:
         with ExitStack() as stack:
             stack.callback(context.detach, context.attach(propagate.extract(task.headers, context.Context())))
-            span = stack.enter_context(self._span("process", task.queue, trace.SpanKind.CONSUMER))
+            span = stack.enter_context(self._span("process", task.queue, trace.SpanKind.CONSUMER, name=name_of(task.payload),
+                                                  group=task.data.get("group"), attempt=task.attempt))
             span.set_attribute("messaging.message.id", task.id)
             stack.callback(context.detach, context.attach(trace.set_span_in_context(span)))
             yield

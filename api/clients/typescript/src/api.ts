@@ -113,7 +113,7 @@ export type OnceOptions = Pick<LockOptions, "ttl" | "wait" | "owner" | "signal" 
 export type LeadOptions = Omit<CampaignOptions, "wait">;
 type HeaderOptions = Options<{ headers: Readonly<Record<string, string>> }>;
 /** Here, `timeout` is the argument of queue.enqueue that limits each attempt of the task. */
-export type TaskOptions = HeaderOptions & OptionsOf<t.QueueEnqueueArgs, "queue" | "payload" | "headers">;
+export type TaskOptions = HeaderOptions & OptionsOf<t.QueueEnqueueArgs, "queue" | "payload" | "headers" | "named">;
 export type EnqueueOptions = Omit<WriteOptions, "timeout"> & TaskOptions;
 export type EnqueueManyOptions<Item> = EnqueueOptions & Options<{
   /** Returns the options that differ between the tasks, such as `key`. */
@@ -127,6 +127,7 @@ export type ResultOptions = Options<{
   wait: t.Duration;
   signal: AbortSignal;
 }>;
+export type CancelOptions = WriteOptions & OptionsOf<t.QueueCancelArgs, "queue" | "id">;
 export type SessionOptions = Pick<LockOptions, "ttl" | "owner" | "meta" | "signal" | "maxStall">;
 export type SessionLockOptions = Omit<LockOptions, "ttl" | "any" | "onConflict" | "maxStall">;
 export type SessionPutOptions = Omit<PutOptions, "ttl" | "lease">;
@@ -241,6 +242,8 @@ export interface Task<Payload = unknown> extends Grant<t.ClaimedTask> {
   readonly headers: Readonly<Record<string, string>>;
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
+  /** The time for which a schedule created the task. It is undefined for manual runs and for other tasks. */
+  readonly nominal: Date | undefined;
   /** Stores a checkpoint, which the next attempt finds in `data.progress`. */
   progress(value: unknown): Promise<void>;
 }

@@ -171,6 +171,16 @@ export class Coordd implements AsyncDisposable {
     return this.#producer.result(target, id, options) as Promise<ResultOf<T>>;
   }
 
+  /** Reads the task, which includes its `state` and `progress`. */
+  status(target: string | NamedTask, id: string, options: api.ReadOptions = {}): Promise<Results["queue.get_task"]> {
+    return this.#producer.status(target, id, options);
+  }
+
+  /** Cancels the task, or asks its worker to stop within `grace`. Returns false if the task has already finished. */
+  cancel(target: string | NamedTask, id: string, options: api.CancelOptions = {}): Promise<boolean> {
+    return this.#producer.cancel(target, id, options);
+  }
+
   /** Creates or replaces a schedule that enqueues the task. Every process may call this when it starts. */
   schedule<T extends string | NamedTask>(name: string, target: T, args: ArgsOf<T>, options: api.ScheduleOptions): Promise<void> {
     return this.#producer.schedule(name, target, args, options);

@@ -213,6 +213,10 @@ export class TaskHandle<Payload> extends GrantHandle<ClaimedTask> implements Tas
     return this.data.attempt;
   }
 
+  get nominal(): Date | undefined {
+    return this.data.nominal ? new Date(this.data.nominal) : undefined;
+  }
+
   async progress(value: unknown): Promise<void> {
     await this.use("queue.progress", { ...this.tenure.identity(), progress: value });
   }

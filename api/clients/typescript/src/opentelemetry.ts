@@ -4,9 +4,12 @@ import { context, propagation, ROOT_CONTEXT, SpanKind, SpanStatusCode, trace, ty
 import type { Middleware } from "./api.js";
 import { isError, messageOf } from "./config.js";
 import { Release } from "./errors.js";
+import { nameOf } from "./task_keys.js";
 
-function spanOptions(kind: SpanKind, queue: string) {
-  return { kind, attributes: { "messaging.system": "coordd", "messaging.destination.name": queue } };
+function spanOptions(kind: SpanKind, queue: string, task: Record<string, string | number | null | undefined>) {
+  const attributes: Record<string, string | number> = { "messaging.system": "coordd", "messaging.destination.name": queue };
+  for (const [name, value] of Object.entries(task)) if (value) attributes[`coordd.task.${name}`] = value;
+  return { kind, attributes };
 }
 
 async function within<T>(span: Span, work: () => Promise<T>): Promise<T> {
@@ -26,17 +29,19 @@ async function within<T>(span: Span, work: () => Promise<T>): Promise<T> {
 /** Records a span for each enqueued task, and a child of that span for each attempt. It uses the global propagator. */
 export function tracing(tracer: Tracer = trace.getTracer("coordd")): Middleware {
   return {
-    enqueue({ queue, headers }, next) {
-      return tracer.startActiveSpan(`send ${queue}`, spanOptions(SpanKind.PRODUCER, queue), (span) => within(span, async () => {
+    enqueue({ queue, headers, payload, options: { group } }, next) {
+      const options = spanOptions(SpanKind.PRODUCER, queue, { name: nameOf(payload), group });
+      return tracer.startActiveSpan(`send ${queue}`, options, (span) => within(span, async () => {
         propagation.inject(trace.setSpan(context.active(), span), headers);
         const id = await next();
         span.setAttribute("messaging.message.id", id);
         return id;
       }));
     },
-    handle({ queue, headers, id }, next) {
+    handle({ queue, headers, id, payload, attempt, data: { group } }, next) {
+      const options = spanOptions(SpanKind.CONSUMER, queue, { name: nameOf(payload), group, attempt });
       const parent = propagation.extract(ROOT_CONTEXT, headers);
-      return tracer.startActiveSpan(`process ${queue}`, spanOptions(SpanKind.CONSUMER, queue), parent, (span) =>
+      return tracer.startActiveSpan(`process ${queue}`, options, parent, (span) =>
         within(span.setAttribute("messaging.message.id", id), next));
     },
   };

@@ -21,6 +21,7 @@ import type { Task, TaskEnqueued } from "./types.js";
 const BATCH_TASKS = 1000;
 const BATCH_BYTES = 1_000_000;
 const BATCH_DEPENDENCIES = 10_000;
+const ORDERED_CALLS = 64; // Ordered enqueues take one round trip each, so further ones of a group bypass them and are batched.
 const RESULT_WAIT = 30_000;
 const FAILED_STATES = ["dead", "cancelled", "expired"];
 
@@ -56,8 +57,9 @@ function outgoing(target: Target, value: unknown, ...layers: (api.TaskOptions | 
   return { queue, name: named?.name, payload: named ? named.payload(value as never) : value, headers, options };
 }
 
-function fieldsOf({ payload, headers, options }: api.OutgoingTask): Fields {
-  return Object.assign(snakeCase(options), { payload, headers: Object.keys(headers).length ? headers : undefined });
+function fieldsOf({ name, payload, headers, options }: api.OutgoingTask): Fields {
+  const named = name && options.debounce ? true : undefined; // The node then compares the names.
+  return Object.assign(snakeCase(options), { payload, named, headers: Object.keys(headers).length ? headers : undefined });
 }
 
 /** Collects tasks as they leave the middleware, and sends them in order. After a failure, it sends nothing more. */
@@ -129,7 +131,8 @@ class Batches {
 
 export class Producer {
   readonly #longPolls = new Gate(POOL_SIZE);
-  readonly #groups = new Sequences();
+  readonly #groups = new Sequences("group", ORDERED_CALLS);
+  readonly #debounced = new Sequences("key", Infinity);
 
   constructor(private readonly keeper: Keeper, private readonly call: Call) {}
 
@@ -142,8 +145,9 @@ export class Producer {
       const send = () => this.#guard(target, [args], signal, async () =>
         [await this.call<TaskEnqueued>("queue.enqueue", args, { signal, fence, idempotencyKey })]);
       // The caller may change the payload while it waits.
-      if (args.group || args.duplicate) args.payload &&= parseExactly(stringify(args.payload));
-      const responses = await (args.group ? this.#groups.run(`${task.queue}\n${args.group}`, signal, send) : send());
+      if (args.group || args.duplicate || args.debounce) args.payload &&= parseExactly(stringify(args.payload));
+      const [sequences, name] = args.debounce ? [this.#debounced, args.key] : [this.#groups, args.group];
+      const responses = await (name ? sequences.run(`${task.queue}\n${name}`, signal, send) : send());
       const [response] = responses as [TaskEnqueued];
       outcome.deduplicated = response.deduplicated;
       outcome.replaced = wasReplaced(args, response);
@@ -214,7 +218,21 @@ export class Producer {
     for (const name of ["max_losses", "dedup"]) {
       if (name in fields) throw new TypeError(`a schedule cannot set ${name}; set it on the queue instead of on the task`);
     }
+    if ("debounce" in fields) throw new TypeError("a schedule cannot set debounce; pass it to enqueue instead of defineTask");
     return () => this.call("schedule.put", { ...fields, schedule, queue: task.queue }, { signal, fence, idempotencyKey });
+  }
+
+  async status(target: Target, id: string, options: api.ReadOptions): Promise<Task> {
+    return this.call("queue.get_task", { queue: queueOf(target), id }, options);
+  }
+
+  async cancel(target: Target, id: string, options: api.CancelOptions): Promise<boolean> {
+    const { signal, fence, idempotencyKey, timeout, ...settings } = options;
+    const args = { ...snakeCase(settings), queue: queueOf(target), id };
+    return this.call("queue.cancel", args, { signal, fence, idempotencyKey, timeout }).then(() => true, (error) => {
+      if (error instanceof Refused && error.code === "task_over") return false;
+      throw error;
+    });
   }
 
   async result(target: Target, id: string, options: api.ResultOptions): Promise<unknown> {

@@ -3,17 +3,18 @@
 import { Unavailable, Unknown } from "./errors.js";
 import { onAbort } from "./signals.js";
 
-const LENGTH_MAX = 64; // A sequence takes one round trip for each request, so further requests bypass it and are batched.
-
 export class Sequences {
   /** Each promise resolves when the last request of its sequence has ended, with the outage that ended it, if any. */
   readonly #tails = new Map<string, Promise<Error | undefined>>();
   readonly #lengths = new Map<string, number>();
 
+  /** Further requests bypass a sequence that has `lengthMax` of them. */
+  constructor(private readonly kind: string, private readonly lengthMax: number) {}
+
   /** An outage also fails the requests that are waiting. They could otherwise overtake one whose outcome is unknown. */
   run<T>(name: string, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T> {
     const length = this.#lengths.get(name) ?? 0;
-    if (length >= LENGTH_MAX) return send();
+    if (length >= this.lengthMax) return send();
     this.#lengths.set(name, length + 1);
     return new Promise((resolve, reject) => {
       const previous = this.#tails.get(name);
@@ -21,7 +22,7 @@ export class Sequences {
       const takeTurn = async (outage?: Error) => {
         forget();
         try {
-          if (outage) throw new Unavailable(`an earlier request for the same group failed: ${outage.message}`);
+          if (outage) throw new Unavailable(`an earlier request for the same ${this.kind} failed: ${outage.message}`);
           signal?.throwIfAborted();
           resolve(await send());
         } catch (error) {

@@ -19,7 +19,7 @@ export function wasReplaced(task: Fields, response: TaskEnqueued & { replaced?: 
   return response.deduplicated && (response.replaced ?? (task.duplicate === "replace" && response.state !== "claimed"));
 }
 
-function nameOf(payload: unknown): string | undefined {
+export function nameOf(payload: unknown): string | undefined {
   const name = (payload as { task?: unknown } | null | undefined)?.task;
   return typeof name === "string" ? name : undefined;
 }

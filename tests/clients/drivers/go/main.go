@@ -64,7 +64,9 @@ type command struct {
 	Task, Schedule                               string
 	Tasks                                        []declaredTask
 	Headers                                      map[string]string
-	Every                                        seconds
+	Every, Debounce                              seconds
+	MaxDelay                                     seconds `json:"max_delay"`
+	Reason                                       string
 	OnHung                                       coordd.HungPolicy `json:"on_hung"`
 	Period, Window                               seconds
 	AtMostOnce                                   bool `json:"at_most_once"`

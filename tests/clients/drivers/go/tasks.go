@@ -46,7 +46,11 @@ func announce(ctx context.Context, task *coordd.RawTask, next func(context.Conte
 		for name, value := range task.Headers {
 			headers[name] = value
 		}
-		c.emit("task", fields{"task": task.ID, "headers": headers})
+		event := fields{"task": task.ID, "headers": headers}
+		if !task.Nominal.IsZero() {
+			event["nominal"] = task.Nominal
+		}
+		c.emit("task", event)
 	}
 	return next(ctx)
 }
@@ -109,6 +113,12 @@ func (c *command) useTasks(client *coordd.Client) (any, error) {
 	if c.After != nil {
 		named.Options = append(named.Options, coordd.WithArgument("after", c.After))
 	}
+	if c.Debounce != 0 {
+		named.Options = append(named.Options, coordd.Debounce(c.Debounce.duration()))
+	}
+	if c.MaxDelay != 0 {
+		named.Options = append(named.Options, coordd.MaxDelay(c.MaxDelay.duration()))
+	}
 	switch c.Do {
 	case "burst":
 		return c.burst(client)
@@ -131,6 +141,20 @@ func (c *command) useTasks(client *coordd.Client) (any, error) {
 	case "job":
 		job, err := named.Submit(c.ctx, client, sample(decode[quotedSample](c.Arguments)))
 		return fields{"id": job.ID, "deduplicated": job.Deduplicated, "replaced": job.Replaced}, err
+	case "changes":
+		var ids []string
+		for _, each := range decode[[]quotedSample](c.Arguments) {
+			id, err := named.Enqueue(c.ctx, client, sample(each), c.options()...)
+			if ids = append(ids, id); err != nil {
+				return nil, err
+			}
+		}
+		return ids, nil
+	case "status":
+		task, err := named.Status(c.ctx, client, c.Task)
+		return fields{"state": task.State, "progress": task.Progress}, err
+	case "cancel_job":
+		return named.Cancel(c.ctx, client, c.Task, coordd.WithArgument("reason", c.Reason))
 	case "result":
 		result, err := named.Result(c.ctx, client, c.Task)
 		return quotedSample(result), err

@@ -261,7 +261,12 @@ final class Driver {
             case "burst" -> burst(options);
             case "submit" -> submit(Stream.of(arguments.as(Written[].class)).map(Written::parse).toList(), options);
             case "schedule" -> schedule(arguments.as(Written.class).parse(), options);
-            case "job" -> named(command).submit(client, arguments.as(Written.class).parse());
+            case "job" -> named(command).submit(client, arguments.as(Written.class).parse(), options);
+            case "changes" -> Stream.of(arguments.as(Written[].class))
+                    .map(each -> named(command).enqueueAsync(client, each.parse(), options)).toList()
+                    .stream().map(CompletableFuture::join).toList();
+            case "status" -> status(named(command).status(client, text("task")));
+            case "cancel_job" -> named(command).cancel(client, text("task"), Option.argument("reason", text("reason")));
             case "result" -> result();
             default -> throw new IllegalStateException("unknown command " + text("do"));
         };
@@ -291,6 +296,8 @@ final class Driver {
         options.add(has("if_match") ? Option.ifMatch(revision("if_match")) : null);
         options.add(has("idempotency_key") ? Option.idempotencyKey(text("idempotency_key")) : null);
         options.add(has("group") ? Option.argument("group", text("group")) : null);
+        options.add(has("debounce") ? Option.debounce(duration("debounce")) : null);
+        options.add(has("max_delay") ? Option.maxDelay(duration("max_delay")) : null);
         options.add(has("every") ? Option.every(duration("every")) : null);
         fields(command.get("headers")).forEach((name, value) -> options.add(Option.header(name, (String) value)));
         return options.stream().filter(Objects::nonNull).toArray(Option[]::new);
@@ -506,7 +513,8 @@ final class Driver {
             return Echoes.handler(declared);
         }
         return named(declared).handler(task -> {
-            emit("task", Map.of("task", task.id(), "headers", HEADERS.get()));
+            emit("task", Map.of("task", task.id(), "headers", HEADERS.get(),
+                    "nominal", task.nominal().map(Instant::toString).orElse("")));
             Values given = task.payload();
             if (given.text.equals("fail")) {
                 throw AttemptException.permanent("failed on purpose");
@@ -525,6 +533,10 @@ final class Driver {
         NamedTask<Values, Values> task = named(command);
         return !has("names") ? task.schedule(client, text("schedule"), values, options) : client.scheduleMany(
                 Stream.of(command.get("names").as(String[].class)).map(name -> task.scheduled(name, values, options)).toList());
+    }
+
+    private static Map<String, Object> status(Api.Task task) {
+        return Map.of("state", task.state(), "progress", Json.of(task.progress()));
     }
 
     private Written result() throws InterruptedException {

@@ -36,6 +36,10 @@ final class Call {
         return "replace".equals(arguments.get("duplicate"));
     }
 
+    boolean debounces() {
+        return arguments.containsKey("debounce");
+    }
+
     Map<String, String> copyHeaders() {
         if (!(arguments.getOrDefault("headers", Map.of()) instanceof Map<?, ?> given)) {
             throw new IllegalArgumentException("headers must be a map of strings");

@@ -3,11 +3,13 @@ package coordd;
 import java.util.HashMap;
 import java.util.Map;
 
-/** Sends the asynchronous enqueues of each task group one after another, in the order of their calls. */
+/** Sends the asynchronous enqueues of each task group or debounced key one after another, in the order of their calls. */
 final class GroupOrder {
-    /** A line takes one round trip for each call, so further calls bypass it and are batched. */
-    private static final int LENGTH_MAX = 64;
+    /** The argument that the calls of a line share. */
+    final String argument;
 
+    /** Further calls bypass a line of this length. */
+    private final int lengthMax;
     private final Transport transport;
     private final Map<Object, Line> lines = new HashMap<>();
 
@@ -19,14 +21,16 @@ final class GroupOrder {
         volatile boolean broken;
     }
 
-    GroupOrder(Transport transport) {
+    GroupOrder(Transport transport, String argument, int lengthMax) {
+        this.argument = argument;
+        this.lengthMax = lengthMax;
         this.transport = transport;
     }
 
     /** The caller must start the job that this method returns, because later calls wait for it. */
     synchronized <T> Job<T> append(Object group, Job<T> job) {
         Line line = lines.compute(group, (key, current) -> current == null || current.broken ? new Line() : current);
-        if (line.length >= LENGTH_MAX) {
+        if (line.length >= lengthMax) {
             return job;
         }
         line.length++;
@@ -45,10 +49,11 @@ final class GroupOrder {
         };
     }
 
-    private static <T> T run(Signal stop, Line line, Job<T> job, Signal ended) {
+    private <T> T run(Signal stop, Line line, Job<T> job, Signal ended) {
         try {
             if (line.broken) {
-                throw new UnavailableException("the task was not sent, because an earlier enqueue into its group has failed");
+                throw new UnavailableException(
+                        "the task was not sent, because an earlier enqueue with its " + argument + " has failed");
             }
             return job.run(stop);
         } catch (UnavailableException | UnknownOutcomeException e) {

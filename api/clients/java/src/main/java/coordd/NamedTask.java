@@ -109,6 +109,26 @@ public final class NamedTask<A, R> {
         return client.resultAsync(queue, id, resultType);
     }
 
+    /** Reads a task, which includes its state and progress. */
+    public Api.Task status(Client client, String id) throws InterruptedException {
+        return client.call(Api.queueGetTask(queue, id));
+    }
+
+    /** The asynchronous form of {@link #status}. */
+    public CompletableFuture<Api.Task> statusAsync(Client client, String id) {
+        return client.callAsync(Api.queueGetTask(queue, id));
+    }
+
+    /** Cancels a task, or asks its worker to stop. Returns false if the task has already finished. */
+    public boolean cancel(Client client, String id, Option... options) throws InterruptedException {
+        return client.jobs.block(client.producer.cancel(queue, id, options));
+    }
+
+    /** The asynchronous form of {@link #cancel}. */
+    public CompletableFuture<Boolean> cancelAsync(Client client, String id, Option... options) {
+        return client.jobs.start(client.producer.cancel(queue, id, options));
+    }
+
     /**
      * Creates or replaces a schedule that enqueues this task. The options must include {@link Option#every} or
      * {@link Option#cron}. Repeating the call does not move the next run, so every instance can call it when it starts.

@@ -88,6 +88,16 @@ public final class Option {
         return argument("delay", delay);
     }
 
+    /** Processes the latest payload of the task's {@code key}, once no call has replaced it for this time. */
+    public static Option debounce(Duration quiet) {
+        return argument("debounce", quiet);
+    }
+
+    /** Limits how long replacements can postpone a task. With {@link #debounce}, the default is 10 times its duration. */
+    public static Option maxDelay(Duration limit) {
+        return argument("max_delay", limit);
+    }
+
     /** Adds a header to a task, or to the tasks of a schedule. */
     public static Option header(String name, String value) {
         return new Option(call -> {

@@ -14,17 +14,21 @@ final class Producer {
 
     private static final int BATCH_ITEMS = 1000;
     private static final int BATCH_DEPENDENCIES = 10_000;
+    /** Ordered enqueues take one round trip each, so further ones of a group bypass them and are batched. */
+    private static final int ORDERED_CALLS = 64;
 
     private final Transport transport;
     private final List<Middleware> middleware;
-    private final GroupOrder order;
+    private final GroupOrder groups;
+    private final GroupOrder debounced;
     /** Each wait for a result needs a connection, so further callers poll. */
     private final Gate resultWaits = new Gate(32);
 
     Producer(Transport transport, List<Middleware> middleware) {
         this.transport = transport;
         this.middleware = middleware;
-        order = new GroupOrder(transport);
+        groups = new GroupOrder(transport, "group", ORDERED_CALLS);
+        debounced = new GroupOrder(transport, "key", Integer.MAX_VALUE);
     }
 
     private Map<String, Object> describe(Call call, String queue, Object payload) {
@@ -35,6 +39,9 @@ final class Producer {
         }
         Map<String, Object> task = new LinkedHashMap<>(call.arguments);
         task.put("payload", encoded);
+        if (call.named && call.debounces()) {
+            task.put("named", true); // The node then compares the names.
+        }
         task.compute("headers", (name, given) -> headers.isEmpty() ? null : headers);
         return task;
     }
@@ -52,8 +59,10 @@ final class Producer {
 
     Job<Enqueued> enqueueInOrder(String queue, Object payload, Option... options) {
         Job<Enqueued> job = enqueue(queue, payload, options);
-        Object group = new Call(transport, Map.of("group", ""), options).arguments.get("group");
-        return group.equals("") ? job : order.append(List.of(queue, group), job);
+        Call call = new Call(transport, Map.of(), options);
+        GroupOrder order = call.debounces() ? debounced : groups;
+        Object name = call.arguments.getOrDefault(order.argument, "");
+        return name.equals("") ? job : order.append(List.of(queue, name), job);
     }
 
     Job<List<String>> enqueueMany(String queue, List<?> payloads, Option... options) {
@@ -115,6 +124,21 @@ final class Producer {
             call.key = key == null ? null : key + "-b";
             send(stop, call, guard, queue, items.subList(items.size() / 2, items.size()), ids);
         }
+    }
+
+    Job<Boolean> cancel(String queue, String id, Option... options) {
+        Job<Json> request = new Call(transport, Map.of("queue", queue, "id", id), options).job("queue.cancel");
+        return stop -> {
+            try {
+                request.run(stop);
+                return true;
+            } catch (RefusedException e) {
+                if (!e.hasCode("task_over")) {
+                    throw e;
+                }
+                return false;
+            }
+        };
     }
 
     <R> Job<R> result(String queue, String id, Class<R> type) {

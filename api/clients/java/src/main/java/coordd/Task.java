@@ -1,7 +1,9 @@
 package coordd;
 
+import java.time.Instant;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -36,6 +38,11 @@ public final class Task<T> {
     /** Returns the number of this attempt, starting at 1. */
     public long attempt() {
         return grant.data().number("attempt");
+    }
+
+    /** Returns the time for which a schedule created the task. It is empty for manual runs and for other tasks. */
+    public Optional<Instant> nominal() {
+        return Optional.ofNullable(details().nominal()).map(Instant::parse);
     }
 
     /** Returns the headers with which the task was enqueued. */
