@@ -14,7 +14,7 @@ static void assert_served(struct coord_world *world, const char *order, const ch
 {
     for (; *queues; queues++) {
         DO("queue.claim_any", "{'queues':['a','b','c'],'order':'%s'}", order);
-        SAYS(json_of("'queue':'%c','ends_in_ms':null}]", *queues));
+        SAYS(json_of("'queue':'%c','ends_in_ms':null,'nominal':null}]", *queues));
     }
 }
 
@@ -128,7 +128,7 @@ static void an_undelivered_task_goes_to_the_next_claim_and_a_retry_replays_it(vo
     enqueue(world, "a");
     assert_int_equal(coord_world_guarded(world, "key", NULL, 0, "queue.claim_any", request), OUTCOME_OK);
     SAYS(json_of("'attempt':1,"));
-    SAYS(json_of("'queue':'b','ends_in_ms':null}]"));
+    SAYS(json_of("'queue':'b','ends_in_ms':null,'nominal':null}]"));
     assert_as_it_was(world, 2);
 }
 
