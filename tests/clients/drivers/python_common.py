@@ -194,7 +194,8 @@ def serving(id, settings, tasks, asynchronous):
 
 
 def named(client, options):
-    given = {name: options[name] for name in options.keys() & {"headers", "key", "duplicate", "after", "debounce", "max_delay", "group"}}
+    names = {"headers", "key", "duplicate", "after", "debounce", "max_delay", "group"}
+    given = {name: options[name] for name in options.keys() & names}
     return declare(coordd.App(client), options["name"], options["queue"], False).options(**given)
 
 

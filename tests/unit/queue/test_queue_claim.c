@@ -16,7 +16,7 @@ static void one_task_for_one_claim(void **state)
         "\"priority\":3,\"key\":null,\"group\":null,\"lease\":\"La00000\",\"expires_in_ms\":1000,"
         "\"enqueued_at\":\"2023-11-14T22:13:20.000Z\",\"timeout_ms\":0,\"deadline\":null,\"progress\":null,"
         "\"origin\":null,\"inputs\":[],\"error\":null,\"dead_reason\":null,\"queue\":\"q\",\"ends_in_ms\":"
-        "null}]}");
+        "null,\"nominal\":null}]}");
     assert_true(is_claimed_by(world, 1, "w"));
     struct task task = task_now(world, 1);
     assert_int_equal(task.token, world->index);

@@ -124,7 +124,7 @@ _groups: "weakref.WeakValueDictionary[object, _Group]" = weakref.WeakValueDictio
 
 
 async def in_order(run: Callable[[Flow[None]], Awaitable[None]], each: Message, flow: Flow[None]) -> None:
-    """Sends the concurrent enqueues of one task group or debounced key in the order of their calls. `run` is a client's method."""
+    """Sends concurrent enqueues for one task group or debounced key in the order of their calls. `run` is a client's method."""
     kind = "key" if _debounces(each) else "group"
     if not (name := each.options.get(kind)):
         return await run(flow)

@@ -22,7 +22,7 @@ class Tracing(Middleware):
         self._tracer = trace.get_tracer("coordd", tracer_provider=tracer_provider)
 
     @contextmanager
-    def _span(self, verb: str, queue: str, kind: Any, **task: object) -> Iterator[Any]:
+    def _span(self, verb: str, queue: str, kind: Any, **task: Any) -> Iterator[Any]:
         attributes = {f"coordd.task.{name}": value for name, value in task.items() if value}
         span = self._tracer.start_span(f"{verb} {queue}", kind=kind, attributes={
             "messaging.system": "coordd", "messaging.destination.name": queue, **attributes})
