@@ -7,13 +7,21 @@ from pathlib import Path
 from typing import Any
 
 from tests.clients.conftest import Case
-from tests.clients.driver import eventually
+from tests.clients.driver import Command, eventually
 from tests.clients.relay import PASS, Request
-from tests.clients.test_named_tasks import ARGS, named, serve
 from tests.support.node import Node
 
 Everyone = Callable[..., Any]
 HOUR = 3600
+ARGS = {"text": "", "count": "0", "at": "2026-01-02T03:04:05.678Z", "id": "0f8fad5b-d9cb-469f-a165-70867728950e"}
+
+
+def named(t: Case) -> dict[str, Any]:
+    return {"name": t.name, "queue": t.name}
+
+
+def serve(t: Case) -> Command:
+    return t.c.send("serve", tasks=[named(t)], concurrency=1)
 
 
 def values(*texts: object) -> list[dict[str, Any]]:
