@@ -39,6 +39,7 @@ static const struct usage usage = {
         "failure, the task's error has the last 16,000 bytes of standard output, so add 2>&1 to include "
         "standard error. During an outage, the worker keeps trying to report the result.\n\n"
         "COMMAND receives COORD_QUEUE, COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE.\n"
+        "COORD_NOMINAL has the time for which a schedule created the task, and is empty for other tasks.\n"
         "COORD_TASK_FILE names a file with the claimed task as JSON, including its headers and the\n"
         "results of its dependencies. Another user or a container cannot open this path under /proc, so pass "
         "the file on standard input:\n"
@@ -400,6 +401,8 @@ static struct run_result run_task(struct work *work)
     set_timeout(&run, work);
     setenv("COORD_QUEUE", work->queue, 1);
     setenv("COORD_TASK", task_id(work), 1);
+    const char *nominal = json_string_value(json_object_get(work->task, "nominal"));
+    setenv("COORD_NOMINAL", nominal ? nominal : "", 1);
     run_export_token(&run, work->token);
     setenv("COORD_LEASE", run.lease.id, 1);
     int task_file = export_task_file(work);

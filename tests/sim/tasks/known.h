@@ -44,7 +44,8 @@ struct known_request {
     struct known_request *next;
     uint64_t number; /* It increases with each request. */
     struct known_queue *queue;
-    struct task_options options; /* `dedup` has its effective value, and `after` is unused. */
+    struct task_options
+        options; /* `dedup` and `max_delay` have their effective values, and `after` is unused. */
     uint64_t at_ms, start_ms, deadline_ms;
     struct known_task *after[AFTER_MAX];
     size_t after_count;
@@ -54,7 +55,7 @@ struct known_request {
 
 struct known_task {
     struct known_task *next;
-    uint64_t id, state, made_index;
+    uint64_t id, state, made_index, made_ms;
     struct known_queue *queue;
     struct known_request *request;
     struct known_request *replacement; /* The current entry has accepted it, but not reported it yet. */
@@ -62,7 +63,7 @@ struct known_task {
     struct known_task *original, *copy; /* They link a dead task and its dead-letter copy. */
     bool deleted, has_failed, was_claimed;
     bool copy_succeeded;
-    bool shares_key;       /* A later step with the same key was accepted while the task was unfinished. */
+    bool shares_key;       /* A later step or debounced change of its key arrived before it finished. */
     uint64_t cancel_index; /* The entry that accepted a cancellation. */
     uint64_t
         selected_index;   /* The last queue.cancel_many that covered it, although it may have been overdue. */
@@ -109,6 +110,8 @@ bool has_former_worker(void);
 /* Whether both requests are versions of the same work. */
 bool is_same_work(const struct known_request *one, const struct known_request *other);
 bool is_superseded(const struct known_request *request);
+/* Whether a request has debounced this work. */
+bool was_debounced(const struct known_request *request);
 bool in_same_group(const struct known_task *one, const struct known_task *other);
 bool has_same_key(const struct known_task *one, const struct known_task *other);
 /* Whether both are runs of a schedule that forbids overlaps. */

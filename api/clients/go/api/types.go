@@ -2318,6 +2318,7 @@ type ClaimedTask struct {
 	Headers     map[string]string `json:"headers,omitempty"`
 	Queue       string            `json:"queue"`
 	EndsInMs    *int64            `json:"ends_in_ms"`
+	Nominal     string            `json:"nominal"`
 }
 
 type QueueClaimed struct {
@@ -2492,6 +2493,9 @@ type QueueEnqueueArgs struct {
 	Dedup       string            `json:"dedup,omitempty"`
 	Duplicate   string            `json:"duplicate,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
+	Debounce    *time.Duration    `json:"debounce,omitempty"`
+	MaxDelay    *time.Duration    `json:"max_delay,omitempty"`
+	Named       *bool             `json:"named,omitempty"`
 }
 
 type TaskEnqueued struct {
@@ -2638,6 +2642,7 @@ type Task struct {
 	Headers         map[string]string `json:"headers,omitempty"`
 	NextGrantInMs   *int64            `json:"next_grant_in_ms"`
 	ResultTruncated bool              `json:"result_truncated"`
+	Nominal         string            `json:"nominal"`
 	Warning         string            `json:"warning,omitempty"`
 }
 
@@ -3598,6 +3603,9 @@ type QueueEnqueueManyArgsTasksItem struct {
 	Dedup       string            `json:"dedup,omitempty"`
 	Duplicate   string            `json:"duplicate,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
+	Debounce    *time.Duration    `json:"debounce,omitempty"`
+	MaxDelay    *time.Duration    `json:"max_delay,omitempty"`
+	Named       *bool             `json:"named,omitempty"`
 }
 
 type QueueEnqueueManyArgs struct {
