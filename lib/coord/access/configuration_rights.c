@@ -99,11 +99,15 @@ static bool loses_rights(struct apply *apply, struct slice queue, struct list ac
            !configuration_may_run(apply, lasting, actions);
 }
 
+static bool is_schedule(const struct operation *operation)
+{
+    return record_field(operation->args, SLICE("schedule")) != NULL;
+}
+
 const struct field *configuration_target(const struct operation *operation)
 {
     if (!operation->shown) return NULL;
-    bool is_schedule = record_field(operation->args, SLICE("schedule")) != NULL;
-    return record_field(operation->args, slice_text(is_schedule ? "queue" : "dead_letter"));
+    return record_field(operation->args, slice_text(is_schedule(operation) ? "queue" : "dead_letter"));
 }
 
 bool configuration_will_expire(struct apply *apply, const struct operation *operation, const void *args)
@@ -114,10 +118,9 @@ bool configuration_will_expire(struct apply *apply, const struct operation *oper
         return actions.count && loses_rights(apply, (struct slice){0}, actions);
     }
     if (operation->shown) {
-        bool is_schedule = record_field(operation->args, SLICE("schedule")) != NULL;
         const struct field *field = configuration_target(operation);
         struct slice queue = field ? slice_at(field, args) : (struct slice){0};
-        return (is_schedule || queue.size) && loses_rights(apply, queue, (struct list){0});
+        return (is_schedule(operation) || queue.size) && loses_rights(apply, queue, (struct list){0});
     }
     for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
         if (configuration_will_expire(apply, part->operation, part->args)) return true;
