@@ -133,7 +133,7 @@ static json_t *fetch_workers(struct client *client, json_t *queues, size_t max_q
         const char *name = json_string_value(json_object_get(json_array_get(queues, i), "queue"));
         if (name)
             read_queue_add(&reads,
-                           (struct queued_read){"queue.list_workers", slice_text(name), "limit", "1000"});
+                           (struct queued_read){"queue.list_workers", slice_text(name), {{"limit", "1000"}}});
     }
     for (size_t i = 0; rows && i < count; i++) {
         json_t *name = json_object_get(json_array_get(queues, i), "queue");

@@ -4,29 +4,40 @@
 
 #include <unistd.h>
 
-enum { RETRY_MS = 2000, DENIED_PAUSE_MS = 30000, RELIST_MS = 2000, RELIST_PER_OBJECT_MS = 50 };
+enum { DENIED_PAUSE_MS = 30000, RELIST_MS = 2000, RELIST_PER_OBJECT_MS = 50 };
+
+static bool read_page(struct dns_feed *feed, const char *target, const char *cursor)
+{
+    struct buffer page = {0};
+    buffer_add_text(&page, target);
+    target_parameter(&page, "limit");
+    buffer_add_text(&page, DNS_FEED_PAGE_SIZE);
+    if (*cursor) target_add(&page, "&cursor=%s", cursor);
+    struct request request = {.target = target_text(&page), .until_ms = boot_ms() + DNS_FEED_RETRY_MS};
+    bool received = client_send(feed->client, &request, &feed->response);
+    buffer_free(&page);
+    return received;
+}
+
+bool dns_feed_continue_list(struct dns_feed *feed, const char *target, const char *field,
+                            void (*on_item)(void *context, json_t *item), void *context, uint64_t *revision)
+{
+    if (revision) *revision = response_number(&feed->response, "revision");
+    for (;;) {
+        json_t *items = json_object_get(feed->response.json, field);
+        if (!json_is_array(items)) return false;
+        for (size_t i = 0; i < json_array_size(items); i++) on_item(context, json_array_get(items, i));
+        const char *cursor = response_string(&feed->response, "cursor");
+        if (!*cursor) return true;
+        if (!read_page(feed, target, cursor)) return false;
+    }
+}
 
 bool dns_feed_list(struct dns_feed *feed, const char *target, const char *field,
                    void (*on_item)(void *context, json_t *item), void *context, uint64_t *revision)
 {
-    const char *cursor = "";
-    do {
-        struct buffer page = {0};
-        bool first = !*cursor;
-        buffer_add_text(&page, target);
-        target_parameter(&page, "limit");
-        buffer_add_text(&page, "1000");
-        if (!first) target_add(&page, "&cursor=%s", cursor);
-        struct request request = {.target = target_text(&page), .until_ms = boot_ms() + RETRY_MS};
-        bool received = client_send(feed->client, &request, &feed->response);
-        buffer_free(&page);
-        json_t *items = json_object_get(feed->response.json, field);
-        if (!received || !json_is_array(items)) return false;
-        if (first && revision) *revision = response_number(&feed->response, "revision");
-        for (size_t i = 0; i < json_array_size(items); i++) on_item(context, json_array_get(items, i));
-        cursor = response_string(&feed->response, "cursor");
-    } while (*cursor);
-    return true;
+    return read_page(feed, target, "") &&
+           dns_feed_continue_list(feed, target, field, on_item, context, revision);
 }
 
 static void collect_version(void *versions, json_t *group)

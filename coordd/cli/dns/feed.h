@@ -7,6 +7,9 @@
 
 #include <jansson.h>
 
+#define DNS_FEED_PAGE_SIZE "1000"
+enum { DNS_FEED_RETRY_MS = 2000 };
+
 struct dns_feed {
     struct cli_args *args;
     const char *subject; /* for messages, such as "groups" */
@@ -23,6 +26,9 @@ struct dns_feed {
  * receives the revision of the first page. Returns false on failure, with the cause in feed->response. */
 bool dns_feed_list(struct dns_feed *feed, const char *target, const char *field,
                    void (*on_item)(void *context, json_t *item), void *context, uint64_t *revision);
+/* Like dns_feed_list, if feed->response already holds the first page. */
+bool dns_feed_continue_list(struct dns_feed *feed, const char *target, const char *field,
+                            void (*on_item)(void *context, json_t *item), void *context, uint64_t *revision);
 /* Returns an object with the version of each group, or NULL on failure. */
 json_t *dns_feed_versions(struct dns_feed *feed);
 /* Appends a member to the struct buffer `targets`, for dns_update_name. */

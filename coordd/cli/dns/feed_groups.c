@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "coordd/cli/http/events.h"
+#include "coordd/cli/http/read_queue.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -11,21 +12,20 @@
 #define PREFIX "/groups/"
 #define ALL_MEMBERS "" /* not a valid ID */
 
-enum { IDLE_POLL_MS = 500, RETRY_DISCOVER_MS = 600000, BATCH_LISTS = 100 };
+enum { IDLE_POLL_MS = 500, RETRY_DISCOVER_MS = 600000, ROUND_GROUPS = 50 };
 
 /* A set is a JSON object whose values are ignored. */
 struct groups {
     struct dns_feed *feed;
+    struct read_queue reads;
     json_t *published;  /* for each group and each of its tags, the set of members with that tag */
     json_t *changed;    /* for each group that must be read again, the set of changed members; oldest first */
     json_t *revisions;  /* for each published group, the revision of its members when they were read */
-    json_t *prefetched; /* the complete lists of the latest batch, by the target of their GET */
     uint64_t relist_ms; /* when to look for missed changes next */
     uint64_t end_ms;    /* when to try /v1/discover again */
     bool listed;        /* the watch has reported all existing groups */
     size_t unread;      /* how many of those have yet to be read */
     bool failed;        /* a read has failed */
-    bool unbatched;     /* a batch has failed, perhaps because a proxy blocks it */
 };
 
 /* A list of members. */
@@ -51,63 +51,26 @@ static void collect_tags(void *tags, json_t *member)
     }
 }
 
-static void add_target(struct buffer *target, struct selection selection)
+static void request_members(struct groups *groups, struct selection selection)
 {
-    target_add(target, "/v1/groups/%s/members", selection.group);
-    if (selection.serving) target_add(target, "?serving=true");
-    if (selection.tag) target_add(target, "&tag=%s", selection.tag);
+    read_queue_add(&groups->reads, (struct queued_read){"group.members",
+                                                        slice_text(selection.group),
+                                                        {{"serving", selection.serving ? "true" : NULL},
+                                                         {"tag", selection.tag},
+                                                         {"limit", DNS_FEED_PAGE_SIZE}}});
 }
 
-static char *batch_body(const struct selection *selections, size_t count)
-{
-    json_t *requests = json_array();
-    for (size_t i = 0; i < count; i++)
-        json_array_append_new(requests, json_pack("{ss ss ss* sb si}", "op", "group.members", "group",
-                                                  selections[i].group, "tag", selections[i].tag, "serving",
-                                                  selections[i].serving, "limit", 1000));
-    json_t *batch = json_pack("{so}", "requests", requests);
-    char *body = json_dumps(batch, JSON_COMPACT);
-    json_decref(batch);
-    return body;
-}
-
-/* Reads the lists in one round trip. A list that fails or has several pages is left to list_members, which has the
- * retries and reports the errors. */
-static void prefetch(struct groups *groups, const struct selection *selections, size_t count)
-{
-    json_object_clear(groups->prefetched);
-    if (count <= 2 || groups->unbatched) return;
-    char *body = batch_body(selections, count);
-    struct response response = {0};
-    struct request request = {
-        .method = "POST", .target = "/v1/batch", .body = slice_text(body), .idempotent = true, .until_ms = 1};
-    groups->unbatched = !client_send(groups->feed->client, &request, &response) ||
-                        json_array_size(json_object_get(response.json, "responses")) != count;
-    for (size_t i = 0; i < count && !groups->unbatched; i++) {
-        json_t *page =
-            json_object_get(json_array_get(json_object_get(response.json, "responses"), i), "body");
-        if (!json_is_array(json_object_get(page, "members")) || *dns_feed_string(page, "cursor")) continue;
-        struct buffer target = {0};
-        add_target(&target, selections[i]);
-        json_object_set(groups->prefetched, target_text(&target), page);
-        buffer_free(&target);
-    }
-    response_free(&response);
-    free(body);
-}
-
-/* Like dns_feed_list. */
+/* Like dns_feed_list, for the oldest selection that has been requested. */
 static bool list_members(struct groups *groups, struct selection selection,
                          void (*on_member)(void *context, json_t *member), void *context, uint64_t *revision)
 {
+    struct dns_feed *feed = groups->feed;
     struct buffer target = {0};
-    add_target(&target, selection);
-    const json_t *page = json_object_get(groups->prefetched, target_text(&target)),
-                 *members = json_object_get(page, "members");
-    for (size_t i = 0; i < json_array_size(members); i++) on_member(context, json_array_get(members, i));
-    if (page && revision) *revision = (uint64_t)json_integer_value(json_object_get(page, "revision"));
-    bool listed =
-        page || dns_feed_list(groups->feed, target_text(&target), "members", on_member, context, revision);
+    target_add(&target, "/v1/groups/%s/members", selection.group);
+    if (selection.serving) target_add(&target, "?serving=true");
+    if (selection.tag) target_add(&target, "&tag=%s", selection.tag);
+    bool listed = read_queue_next(&groups->reads, feed->client, &feed->response) &&
+                  dns_feed_continue_list(feed, target_text(&target), "members", on_member, context, revision);
     buffer_free(&target);
     return listed;
 }
@@ -129,9 +92,9 @@ static bool any_has_changed(json_t *members, const json_t *changed)
     return json_object_get(changed, ALL_MEMBERS);
 }
 
-/* Appends a struct selection to `outdated` only for the tags of the members that have changed, because every member may
- * have a unique tag. */
-static bool update_tags(struct groups *groups, const char *group, struct buffer *outdated, uint64_t *revision)
+/* Adds only the tags of the members that have changed to the group's set in `outdated`, because every member may have a
+ * unique tag. */
+static bool update_tags(struct groups *groups, const char *group, json_t *outdated, uint64_t *revision)
 {
     json_t *tags = json_object(), *old = json_object_get(groups->published, group);
     bool listed = list_members(groups, (struct selection){.group = group}, collect_tags, tags, revision);
@@ -139,7 +102,7 @@ static bool update_tags(struct groups *groups, const char *group, struct buffer 
         const char *tag = json_object_iter_key(at);
         if (any_has_changed(json_object_iter_value(at), json_object_get(groups->changed, group)) ||
             !json_equal(json_object_iter_value(at), json_object_get(old, tag)))
-            buffer_add(outdated, &(struct selection){group, tag, true}, sizeof(struct selection));
+            add_to_set(outdated, group, tag);
     }
     if (listed) {
         dns_feed_remove_tags(groups->feed, group, old, tags);
@@ -167,26 +130,36 @@ static bool remove_if_gone(struct groups *groups, const char *group)
     return true;
 }
 
-static bool publish_group(struct groups *groups, const char *group, struct buffer *outdated)
+/* Takes both of the group's responses, even if the first shows that it is gone. */
+static bool publish_group(struct groups *groups, const char *group, json_t *outdated)
 {
     uint64_t of_name = 0, of_tags = 0;
-    if (!publish_name(groups, (struct selection){.group = group, .serving = true}, &of_name) ||
-        !update_tags(groups, group, outdated, &of_tags))
-        return remove_if_gone(groups, group);
+    if (!publish_name(groups, (struct selection){.group = group, .serving = true}, &of_name) &&
+        !remove_if_gone(groups, group))
+        return false;
+    if (!update_tags(groups, group, outdated, &of_tags)) return remove_if_gone(groups, group);
     json_object_set_new(groups->revisions, group, json_integer((json_int_t)lesser(of_name, of_tags)));
     return true;
 }
 
-/* The tags belong to groups->published, so those of a group that has been removed must not be used. */
-static bool publish_tags(struct groups *groups, const struct selection *tags, size_t count)
+static bool publish_tags(struct groups *groups, json_t *outdated)
 {
-    for (size_t i = 0, fetched = 0; i < count; i++) {
-        if (!json_object_get(groups->published, tags[i].group)) continue;
-        if (i >= fetched) {
-            fetched = lesser(count, i + BATCH_LISTS);
-            prefetch(groups, &tags[i], fetched - i);
+    const char *group, *tag;
+    json_t *tags, *value;
+    json_object_foreach(outdated, group, tags)
+    {
+        json_object_foreach(tags, tag, value) request_members(groups, (struct selection){group, tag, true});
+    }
+    json_object_foreach(outdated, group, tags)
+    {
+        json_object_foreach(tags, tag, value)
+        {
+            if (!json_object_get(groups->published, group))
+                read_queue_skip(&groups->reads);
+            else if (!publish_name(groups, (struct selection){group, tag, true}, NULL) &&
+                     !remove_if_gone(groups, group))
+                return false;
         }
-        if (!publish_name(groups, tags[i], NULL) && !remove_if_gone(groups, tags[i].group)) return false;
     }
     return true;
 }
@@ -194,22 +167,19 @@ static bool publish_tags(struct groups *groups, const struct selection *tags, si
 /* Publishes the groups that have waited longest. Returns their number, or 0 on failure. */
 static size_t publish_changed(struct groups *groups)
 {
-    struct selection lists[BATCH_LISTS] = {0};
-    size_t count = 0;
-    for (void *at = json_object_iter(groups->changed); at && count < BATCH_LISTS;
+    const char *names[ROUND_GROUPS];
+    size_t count = 0, max = read_queue_batches(&groups->reads) ? ROUND_GROUPS : 1;
+    for (void *at = json_object_iter(groups->changed); at && count < max;
          at = json_object_iter_next(groups->changed, at)) {
-        lists[count++] = (struct selection){.group = json_object_iter_key(at), .serving = true};
-        lists[count++] = (struct selection){.group = json_object_iter_key(at)};
+        const char *group = names[count++] = json_object_iter_key(at);
+        request_members(groups, (struct selection){.group = group, .serving = true});
+        request_members(groups, (struct selection){.group = group});
     }
-    prefetch(groups, lists, count);
-    count = groups->unbatched ? 1 : count / 2;
-    struct buffer outdated = {0};
+    json_t *outdated = json_object();
     bool done = true;
-    for (size_t i = 0; i < count && done; i++) done = publish_group(groups, lists[2 * i].group, &outdated);
-    done =
-        done && publish_tags(groups, (const void *)outdated.data, outdated.size / sizeof(struct selection));
-    buffer_free(&outdated);
-    json_object_clear(groups->prefetched);
+    for (size_t i = 0; i < count && done; i++) done = publish_group(groups, names[i], outdated);
+    done = done && publish_tags(groups, outdated);
+    json_decref(outdated);
     dns_feed_flush(groups->feed);
     return done ? count : 0;
 }
@@ -275,11 +245,8 @@ static bool handle_event(void *context, json_t *event)
 
 void dns_feed_groups(struct dns_feed *feed)
 {
-    struct groups groups = {.feed = feed,
-                            .published = json_object(),
-                            .changed = json_object(),
-                            .revisions = json_object(),
-                            .prefetched = json_object()};
+    struct groups groups = {
+        .feed = feed, .published = json_object(), .changed = json_object(), .revisions = json_object()};
     struct response response = {0};
     struct client *watcher = cli_client(feed->args);
     if (!watcher) _exit(EXIT_NO_RESPONSE);
@@ -291,9 +258,11 @@ void dns_feed_groups(struct dns_feed *feed)
         for (void *at = json_object_iter(groups.published); at;
              at = json_object_iter_next(groups.published, at))
             add_to_set(groups.changed, json_object_iter_key(at), ALL_MEMBERS);
-        groups.listed = groups.failed = groups.unbatched = false;
+        groups.listed = groups.failed = false;
+        groups.reads.retry_ms = DNS_FEED_RETRY_MS;
         struct request request = {.target = "/v1/watch?initial=true&prefix=" PREFIX};
         events_read(watcher, &request, handle_event, &groups, &response);
+        read_queue_free(&groups.reads);
         while (response.status == 403 && json_object_size(groups.published))
             remove_group(&groups, json_object_iter_key(json_object_iter(groups.published)));
         if (boot_ms() < groups.end_ms) dns_feed_back_off(feed, groups.failed ? &feed->response : &response);

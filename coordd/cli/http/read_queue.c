@@ -9,11 +9,17 @@
 
 /* A batch is at most GROWTH times as large as what the previous request has delivered. A client that lacks a permission
  * or exceeds its rate limit therefore does not have a thousand reads rejected at a time. */
-enum { GROWTH = 8, BATCH_READS = 1000 };
+enum { GROWTH = 8, BATCH_READS = 1000, FAILURES_MAX = 3 };
 
 void read_queue_add(struct read_queue *reads, struct queued_read read)
 {
+    if (reads->next * sizeof read == reads->queue.size) reads->next = reads->queue.size = 0;
     buffer_add(&reads->queue, &read, sizeof read);
+}
+
+bool read_queue_batches(const struct read_queue *reads)
+{
+    return reads->failures < FAILURES_MAX;
 }
 
 void read_queue_free(struct read_queue *reads)
@@ -33,7 +39,11 @@ static void add_item(const struct queued_read *read, struct buffer *body)
     const char *argument = strchr(path_of(read), '{') + 1;
     buffer_printf(body, "{\"op\":\"%s\",\"%.*s\":", read->operation, (int)strcspn(argument, ".}"), argument);
     json_text(&(struct json){.out = body}, read->name);
-    if (read->option) buffer_printf(body, ",\"%s\":%s", read->option, read->value);
+    for (size_t i = 0; i < READ_OPTIONS_MAX; i++) {
+        if (!read->options[i].value) continue;
+        buffer_printf(body, ",\"%s\":", read->options[i].name);
+        json_text(&(struct json){.out = body}, slice_text(read->options[i].value));
+    }
     buffer_add_byte(body, '}');
 }
 
@@ -63,6 +73,7 @@ static void send_batch(struct read_queue *reads, struct client *client, const st
     if (client_send(client, &request, &reads->batch) &&
         json_array_size(json_object_get(reads->batch.json, "responses")) == count)
         reads->rest = json_inside(member_of(json_trim(buffer_slice(&reads->batch.body)), "responses"));
+    reads->failures = reads->rest.size ? 0 : reads->failures + 1;
     reads->taken = 0;
     buffer_free(&body);
 }
@@ -86,17 +97,31 @@ static bool take_from_batch(struct read_queue *reads, struct response *response)
     return response->status == 200 || (response->status == 404 && response_is_rejection(response));
 }
 
-static bool send_alone(const struct queued_read *read, struct client *client, struct response *response)
+static bool send_alone(const struct queued_read *read, struct client *client, uint64_t retry_ms,
+                       struct response *response)
 {
     struct buffer target = {0};
     const char *path = path_of(read);
     buffer_add(&target, path, strcspn(path, "{"));
     target_add_bytes(&target, read->name);
     buffer_add_text(&target, strchr(path, '}') + 1);
-    if (read->option) buffer_printf(&target, "?%s=%s", read->option, read->value);
-    bool found = client_send(client, &(struct request){.target = target_text(&target)}, response);
+    for (size_t i = 0; i < READ_OPTIONS_MAX; i++) {
+        if (!read->options[i].value) continue;
+        target_parameter(&target, read->options[i].name);
+        target_add(&target, "%s", read->options[i].value);
+    }
+    struct request request = {.target = target_text(&target),
+                              .until_ms = retry_ms ? boot_ms() + retry_ms : 0};
+    bool found = client_send(client, &request, response);
     buffer_free(&target);
     return found;
+}
+
+void read_queue_skip(struct read_queue *reads)
+{
+    struct slice text;
+    reads->next++;
+    if (reads->rest.size && json_next(&reads->rest, NULL, &text)) reads->taken++;
 }
 
 bool read_queue_next(struct read_queue *reads, struct client *client, struct response *response)
@@ -106,11 +131,11 @@ bool read_queue_next(struct read_queue *reads, struct client *client, struct res
     const struct queued_read *read =
         (const struct queued_read *)(const void *)reads->queue.data + reads->next++;
     size_t count = lesser(left, lesser(GROWTH * reads->taken, BATCH_READS));
-    if (!reads->rest.size && count > 1) send_batch(reads, client, read, count);
+    if (!reads->rest.size && count > 1 && read_queue_batches(reads)) send_batch(reads, client, read, count);
     if (take_from_batch(reads, response)) return response->status == 200;
     /* A read that has failed is repeated alone, which gives it the usual retries and error messages. The responses
      * after it are dropped, because they have often failed for the same reason. */
     reads->rest = (struct slice){0};
     reads->taken = 1;
-    return send_alone(read, client, response);
+    return send_alone(read, client, reads->retry_ms, response);
 }

@@ -43,9 +43,10 @@ bool objects_fetch(struct objects *objects, struct buffer *target)
 
 void objects_request(struct objects *objects, enum section section, struct slice name)
 {
-    const char *option = section == SECTION_QUEUES ? "overrides" : NULL;
-    read_queue_add(&objects->reads,
-                   (struct queued_read){section_operation(section, "get")->name, name, option, "true"});
+    const char *overrides = section == SECTION_QUEUES ? "true" : NULL;
+    read_queue_add(
+        &objects->reads,
+        (struct queued_read){section_operation(section, "get")->name, name, {{"overrides", overrides}}});
 }
 
 bool objects_take_response(struct objects *objects)
