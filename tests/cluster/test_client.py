@@ -1,6 +1,7 @@
 """The command line while nodes die: a leader that changes is no error, and a place in the queue outlives its node."""
 
 import os
+import re
 import subprocess
 
 from tests.support.node import binary, until
@@ -34,7 +35,9 @@ def test_the_leader_dies(cluster, tmp_path):
     until(lambda: lock()["waiter_count"] == 2, "two wait")
     assert held.communicate("still there", timeout=60) == ("still there", "") and held.returncode == 0
     for process in (first, second):
-        assert process.communicate(timeout=60) == ("", "") and process.returncode == 0
+        out, said = process.communicate(timeout=60)
+        assert (process.returncode, out) == (0, "")
+        assert re.fullmatch("(coordd lock: waiting for the lock job, which is held by (holder|first)\n)?", said)
     ends = sorted(lock()["history"], key=lambda end: end["token"])
     assert [(end["owner"], end["reason"]) for end in ends] == [(name, "released") for name in ("holder", "first", "second")]
     assert watch.wait(60) == 0 and seen.read_text().count("\n") == 6

@@ -6,6 +6,7 @@ static const char help[] =
     "Campaigns in the election NAME, runs COMMAND while this client is the leader, and exits with the\n"
     "status of COMMAND. COMMAND receives the fencing token in COORD_FENCING_TOKEN and the lease ID in\n"
     "COORD_LEASE. If the lease cannot be renewed, COMMAND is stopped before the lease can expire.\n"
+    "If this client has to wait for more than a few seconds, it names the leader once on standard error.\n"
     "COMMAND must stay in the foreground, because processes that it leaves running are stopped.\n\n"
     "The leader stops COMMAND and resigns if it is asked to yield while another candidate waits, or if two\n"
     "health checks in a row fail. Checks run three times per TTL.\n\n" PIPE_HELP_HOLDER "\n\n"

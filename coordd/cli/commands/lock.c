@@ -4,6 +4,7 @@
 
 static const char help[] =
     "Waits for the lock NAME, runs COMMAND while holding it, and exits with the status of COMMAND.\n"
+    "If it has to wait for more than a few seconds, it names the holder once on standard error.\n"
     "COMMAND receives the fencing token in COORD_FENCING_TOKEN and the lease ID in COORD_LEASE.\n"
     "If the lease cannot be renewed, COMMAND is stopped before the lease can expire.\n\n"
     "If two health checks in a row fail, COMMAND is stopped and the lock is released. Checks run three\n"

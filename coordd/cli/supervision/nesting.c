@@ -55,8 +55,7 @@ static const char *string_in(const json_t *object, const char *name)
     return text ? text : "";
 }
 
-/* `state` describes a lock, an election or run-once work. */
-static bool is_held_by(const json_t *state, const char *lease)
+bool nesting_is_held_by(const json_t *state, const char *lease)
 {
     const json_t *holders = json_object_get(state, "holders");
     for (size_t i = 0; i < json_array_size(holders); i++)
@@ -95,7 +94,7 @@ static bool holds_wanted(const struct search *search, const char *list)
 {
     struct grant grant;
     while (next_grant(&list, &grant))
-        if (strcmp(grant.path, search->path) == 0 && is_held_by(search->wanted.json, grant.lease))
+        if (strcmp(grant.path, search->path) == 0 && nesting_is_held_by(search->wanted.json, grant.lease))
             return true;
     return false;
 }
@@ -149,7 +148,7 @@ static bool finds_cycle(struct search *search)
         offset = (size_t)(rest - start);
         found = strncmp(grant.path, lock_prefix, sizeof lock_prefix - 1) == 0 &&
                 read_state(search, grant.path, &lock) && !is_semaphore(lock.json) &&
-                is_held_by(lock.json, grant.lease) && visit_waiters(search, lock.json, &queue);
+                nesting_is_held_by(lock.json, grant.lease) && visit_waiters(search, lock.json, &queue);
     }
     response_free(&lock);
     buffer_free(&queue);

@@ -15,6 +15,8 @@ bool nesting_is_nested(void);
 void nesting_export(const char *lease, const char *path);
 /* Appends the grants of the enclosing wrappers to the target of a lock request, if there are any. */
 void nesting_add_meta(struct buffer *target);
+/* Returns true if the lease holds the lock, election or run-once work that `state` describes. */
+bool nesting_is_held_by(const struct json_t *state, const char *lease);
 /* Prints an error and returns true if the wait for `path` can end only after an enclosing wrapper has ended.
  * Of the waiters in a cycle, only one gets this result. Returns false if the state cannot be read. */
 bool nesting_finds_deadlock(const struct cli_args *args, struct client *client,

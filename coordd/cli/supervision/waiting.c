@@ -19,7 +19,8 @@ enum {
     PAUSE_MS = 1000,
     CONNECT_PAUSE_MS = 250, /* between attempts to reach a node that may still be starting */
     DEADLOCK_CHECK_MS = 2000,
-    GRACE_MS = 3000 /* extra time after --wait, for the node's response or a leader election */
+    NOTICE_MS = 3000, /* A shorter wait stays silent without a terminal, because cron mails any output. */
+    GRACE_MS = 3000   /* extra time after --wait, for the node's response or a leader election */
 };
 
 const char *waiting_default_owner(void)
@@ -29,6 +30,79 @@ const char *waiting_default_owner(void)
     gethostname(host, sizeof host - 1);
     snprintf(name, sizeof name, "%s:%d", host, (int)getpid());
     return name;
+}
+
+/* --- messages --- */
+
+/* `response` is a rejection, or the state of the object. */
+static const char *holder_in(const struct waiting *waiting, const struct response *response)
+{
+    if (!waiting->holder[0]) return NULL;
+    const json_t *holder = json_object_get(response->json, waiting->holder[0]);
+    if (!holder) holder = json_array_get(json_object_get(response->json, "holders"), 0);
+    return json_string_value(json_object_get(holder, waiting->holder[1]));
+}
+
+void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response)
+{
+    const char *holder = holder_in(waiting, response);
+    uint64_t former_ms = response_number(response, "next_grant_in_ms");
+    uint64_t delay_ms = response_number(response, "delayed_ms");
+    struct buffer text = {0};
+    if (holder) buffer_printf(&text, ", which is held by %s", *holder ? holder : "another client");
+    if (!holder && former_ms) {
+        buffer_printf(&text, ", whose former holder may still be working for up to %s",
+                      units_duration(former_ms).text);
+    } else if (!holder && delay_ms) {
+        buffer_printf(&text, ", which stays unavailable for %s", units_duration(delay_ms).text);
+    } else if (!holder || (response->status != 200 &&
+                           strcmp(response->reason, response_string(response, "title")) != 0)) {
+        /* The title adds nothing to the holder's name. A holder with the same name as this client causes a detail. */
+        buffer_add_text(&text, holder ? "; " : ": ");
+        wording_with_options(waiting->args, response, &text);
+    }
+    cli_message(waiting->args, "%s %s%.*s", prefix, waiting->description, SLICE_ARGS(buffer_slice(&text)));
+    buffer_free(&text);
+}
+
+static void report_obstacle(struct waiting *waiting, const struct response *response)
+{
+    if (!holder_in(waiting, response) && !response_number(response, "next_grant_in_ms") &&
+        !response_number(response, "delayed_ms"))
+        return;
+    waiting_report(waiting, "waiting for", response);
+    waiting->notice_ms = 0;
+}
+
+static void add_grant_target(struct buffer *out, const struct waiting *waiting, uint64_t wait_ms)
+{
+    buffer_add_text(out, waiting->target);
+    target_parameter(out, "lease");
+    buffer_printf(out, "%s&wait=%llums", waiting->lease.id, (unsigned long long)wait_ms);
+}
+
+/* Finds the holder over the second connection, so that the waiting request keeps its place. A client that may not read
+ * the object learns the holder from a rejection. */
+static void give_notice(struct waiting *waiting)
+{
+    struct response response = {0};
+    struct buffer target = {0};
+    struct request request = {.target = waiting->path, .idempotent = true};
+    client_lease_set_timeouts(&waiting->lease, &request);
+    request.until_ms = boot_ms();
+    bool is_read = client_send(waiting->renewer, &request, &response);
+    if (response.status == 403) {
+        add_grant_target(&target, waiting, 0);
+        request.method = "POST";
+        request.target = target_text(&target);
+        client_send(waiting->renewer, &request, &response);
+    }
+    waiting->notice_pause_ms *= 2;
+    waiting->notice_ms = boot_ms() + waiting->notice_pause_ms;
+    if (is_read ? !nesting_is_held_by(response.json, waiting->lease.id) : response.status == 423)
+        report_obstacle(waiting, &response);
+    response_free(&response);
+    buffer_free(&target);
 }
 
 /* --- the lease --- */
@@ -82,6 +156,8 @@ static int poll_hook(void *context)
     if (interruption_hook(waiting) < 0) return -1;
     if (!*waiting->lease.id) return PAUSE_MS;
     if (boot_ms() >= client_lease_due_ms(&waiting->lease) && !renew(waiting)) return -1;
+    if (waiting->notice_ms && boot_ms() >= waiting->notice_ms && boot_ms() < waiting->end_ms)
+        give_notice(waiting);
     if (is_deadlocked(waiting) || waiting->signal || waiting->timed_out) return -1;
     uint64_t now = boot_ms(), due_ms = client_lease_due_ms(&waiting->lease),
              retry_ms = waiting->lease.ttl_ms / 20;
@@ -135,40 +211,13 @@ static _Noreturn void end_by_signal(struct waiting *waiting)
     exit(EXIT_FAILED);
 }
 
-static const char *holder_in(const struct waiting *waiting, const struct response *response)
+static bool request_grant(struct waiting *waiting, uint64_t wait_ms, struct response *response)
 {
-    json_t *holder = waiting->holder[0] ? json_object_get(response->json, waiting->holder[0]) : NULL;
-    return json_string_value(json_object_get(holder, waiting->holder[1]));
-}
-
-void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response)
-{
-    const char *holder = holder_in(waiting, response);
-    uint64_t former_ms = response_number(response, "next_grant_in_ms");
-    struct buffer text = {0};
-    if (holder) buffer_printf(&text, ", which is held by %s", *holder ? holder : "another client");
-    if (!holder && former_ms) {
-        buffer_printf(&text, ", whose former holder may still be working for up to %s",
-                      units_duration(former_ms).text);
-    } else if (!holder || strcmp(response->reason, response_string(response, "title")) != 0) {
-        /* The title adds nothing to the holder's name. A holder with the same name as this client causes a detail. */
-        buffer_add_text(&text, holder ? "; " : ": ");
-        wording_with_options(waiting->args, response, &text);
-    }
-    cli_message(waiting->args, "%s %s%.*s", prefix, waiting->description, SLICE_ARGS(buffer_slice(&text)));
-    buffer_free(&text);
-}
-
-static bool request_grant(struct waiting *waiting, const char *target, uint64_t wait_ms,
-                          struct response *response)
-{
-    struct buffer full_target = {0};
+    struct buffer target = {0};
     if (boot_ms() < waiting->short_waits_end_ms) wait_ms = lesser(wait_ms, CROWD_SHORT_CLAIM_MS);
-    buffer_add_text(&full_target, target);
-    target_parameter(&full_target, "lease");
-    buffer_printf(&full_target, "%s&wait=%llums", waiting->lease.id, (unsigned long long)wait_ms);
+    add_grant_target(&target, waiting, wait_ms);
     struct request request = {.method = "POST",
-                              .target = target_text(&full_target),
+                              .target = target_text(&target),
                               .body = waiting->body,
                               .idempotent = waiting->idempotent,
                               .key = &waiting->key,
@@ -178,7 +227,7 @@ static bool request_grant(struct waiting *waiting, const char *target, uint64_t 
     client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
     bool granted = client_send(waiting->client, &request, response) &&
                    (!waiting->is_granted || response_is_truncated(response) || waiting->is_granted(response));
-    buffer_free(&full_target);
+    buffer_free(&target);
     if (waiting->signal) end_by_signal(waiting);
     return granted;
 }
@@ -255,13 +304,12 @@ static void shorten_claims_if_cut(struct waiting *waiting, const struct response
 
 /* Makes one attempt: creates a lease if there is none, and otherwise requests the grant on it. Returns
  * false on an error that retrying will not fix. */
-static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response,
-                     bool *granted)
+static bool try_once(struct waiting *waiting, uint64_t wait_ms, struct response *response, bool *granted)
 {
     bool proceed;
     *granted = false;
     if (*waiting->lease.id) {
-        *granted = request_grant(waiting, target, wait_ms, response);
+        *granted = request_grant(waiting, wait_ms, response);
         bool lease_ended = response->status == 410 || response->other_cluster || !*waiting->lease.id ||
                            cannot_take_over(response);
         if (lease_ended) *waiting->lease.id = 0; /* start again with a new lease */
@@ -286,7 +334,7 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
 /* Returns false if the command must not start, because the grant may have ended by now. */
 static bool is_usable(struct waiting *waiting, const struct response *grant)
 {
-    waiting->deadlock_check_ms = 0;
+    waiting->deadlock_check_ms = waiting->notice_ms = 0;
     if (response_is_truncated(grant)) return false; /* It may lack the token or the task. */
     if (waiting->confirm) {
         uint64_t end_ms = waiting->end_ms;
@@ -304,12 +352,15 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
     bool nested = waiting->path && nesting_is_nested(), granted = false;
     /* A probe is a first request that does not wait, and shows which client is in the way. */
     bool probe = nested || (waiting->holder[0] && isatty(STDERR_FILENO));
+    waiting->target = target;
+    waiting->notice_pause_ms = NOTICE_MS;
+    waiting->notice_ms = waiting->holder[0] ? boot_ms() + NOTICE_MS : 0;
     waiting_begin(waiting, wait_ms);
     for (uint64_t end_ms = waiting->end_ms;;) {
         bool fresh = !*waiting->lease.id;
         uint64_t now = boot_ms();
         wait_ms = probe || now >= end_ms ? 0 : lesser(end_ms - now, WAIT_MAX_MS);
-        bool proceed = try_once(waiting, target, wait_ms, response, &granted);
+        bool proceed = try_once(waiting, wait_ms, response, &granted);
         if (waiting->deadlocked) return EXIT_FAILED;
         if (waiting->timed_out && !granted) {
             if (!response->status && !response->tls_failed && !response->misdirected)
@@ -327,8 +378,7 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
         if (probe && response->status == 423 && boot_ms() < end_ms) {
             if (nested) waiting->deadlock_check_ms = boot_ms();
             if (is_deadlocked(waiting)) return EXIT_FAILED;
-            if (holder_in(waiting, response) || response_number(response, "next_grant_in_ms"))
-                waiting_report(waiting, "waiting for", response);
+            report_obstacle(waiting, response);
         }
         if (!probe && boot_ms() >= end_ms) return EXIT_TIMEOUT;
         probe = probe && response->status != 423 && boot_ms() < end_ms;

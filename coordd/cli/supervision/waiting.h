@@ -31,6 +31,9 @@ struct waiting {
     uint64_t end_ms;            /* when --wait expires */
     uint64_t connect_end_ms;    /* when to give up if no node has ever responded */
     uint64_t deadlock_check_ms; /* when to look for a deadlock next; 0: never */
+    const char *target;         /* the request for the grant, without its lease and wait */
+    uint64_t notice_ms;         /* when to name the holder; 0: never */
+    uint64_t notice_pause_ms;   /* the time from the latest attempt to do that until the next one */
     bool connected, timed_out, deadlocked, outage_reported;
 };
 
