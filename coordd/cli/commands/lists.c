@@ -69,6 +69,28 @@ void list_remove_unused(const struct list *list, json_t *rows)
     }
 }
 
+/* Replaces each lock of several holders with one row for each of them. */
+static json_t *split_by_holder(const struct cli_args *args, json_t *locks)
+{
+    json_t *rows = json_array();
+    for (size_t i = 0; i < json_array_size(locks); i++) {
+        json_t *lock = json_array_get(locks, i), *holders = json_object_get(lock, "holders");
+        json_int_t unlisted = json_integer_value(json_object_get(lock, "used"));
+        if (!json_array_size(holders)) json_array_append(rows, lock);
+        for (size_t n = 0; n < json_array_size(holders); n++) {
+            json_t *row = json_copy(lock), *holder = json_array_get(holders, n);
+            json_object_set_new(row, "holders", json_pack("[O]", holder));
+            json_array_append_new(rows, row);
+            unlisted -= json_integer_value(json_object_get(holder, "permits"));
+        }
+        if (unlisted > 0)
+            cli_message(args, "a node lists only the first %zu holders of %s", json_array_size(holders),
+                        json_string_value(json_object_get(lock, "name")));
+    }
+    json_decref(locks);
+    return rows;
+}
+
 static int show(const struct list *list, const char *text, int argc, char **argv)
 {
     const struct usage usage = {
@@ -84,6 +106,7 @@ static int show(const struct list *list, const char *text, int argc, char **argv
     json_t *rows = events_current_objects(client, target_text(&prefix), &response);
     code = rows ? EXIT_DONE : cli_failed(&args, &response);
     list_remove_unused(list, rows);
+    if (rows && !args.json && list == &listed_locks) rows = split_by_holder(&args, rows);
     if (rows && args.json) table_write_json(stdout, rows);
     if (rows && !args.json) table_write(stdout, list->columns, rows);
     json_decref(rows);
@@ -96,7 +119,8 @@ static int show(const struct list *list, const char *text, int argc, char **argv
 int locks_command(int argc, char **argv)
 {
     return show(&listed_locks,
-                "Lists the locks that are held or have waiters. PREFIX selects the names that start with it.",
+                "Lists the locks that are held or have waiters, with one row for each holder. PREFIX selects "
+                "the names that start with it.",
                 argc, argv);
 }
 
