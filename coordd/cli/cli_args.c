@@ -367,6 +367,11 @@ bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char *
     return false;
 }
 
+const char *cli_key_without_cert(const struct cli_args *args)
+{
+    return args->cluster.cert || args->cluster.key == getenv("COORDD_KEY") ? NULL : args->cluster.key;
+}
+
 const char *cli_option(const struct cli_args *args, const char *name)
 {
     for (size_t i = 0; args->usage->options[i].name; i++)
@@ -491,6 +496,16 @@ void cli_value(const struct buffer *value)
     if (!ends && isatty(STDOUT_FILENO)) putchar('\n');
 }
 
+/* The text may contain strings from other users. */
+static void print_message(const struct cli_args *args, const char *text,
+                          void (*escape)(struct buffer *out, const char *text))
+{
+    struct buffer safe = {0};
+    escape(&safe, text);
+    fprintf(stderr, "coordd %s: %.*s\n", args->usage->name, SLICE_ARGS(buffer_slice(&safe)));
+    buffer_free(&safe);
+}
+
 void cli_message(const struct cli_args *args, const char *format, ...)
 {
     char text[2048];
@@ -498,10 +513,12 @@ void cli_message(const struct cli_args *args, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    struct buffer safe = {0}; /* the message may contain strings from other users */
-    table_add_text(&safe, text);
-    fprintf(stderr, "coordd %s: %.*s\n", args->usage->name, SLICE_ARGS(buffer_slice(&safe)));
-    buffer_free(&safe);
+    print_message(args, text, table_add_text);
+}
+
+void cli_message_lines(const struct cli_args *args, const char *text)
+{
+    print_message(args, text, table_add_lines);
 }
 
 /* The errors of a node that are neither a denial nor a "no" from the operation. */

@@ -66,6 +66,8 @@ struct cli_args {
  * *status. */
 bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char **argv, int *status);
 const char *cli_option(const struct cli_args *args, const char *name); /* NULL if the option is absent */
+/* Returns --key if it was given without a client certificate, so that it cannot mean a private key. */
+const char *cli_key_without_cert(const struct cli_args *args);
 /* Reads an option as a duration in milliseconds. Prints an error and returns false if it is invalid. */
 bool cli_duration(const struct cli_args *args, const char *name, uint64_t default_ms, uint64_t *ms);
 /* Reads an option as a positive number, or as 0 if it is absent. Prints an error and returns false if it
@@ -103,6 +105,8 @@ void cli_value(const struct buffer *value);
 
 /* Prints one line to standard error, prefixed with the name of the command. */
 void cli_message(const struct cli_args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Like cli_message, for a text of any length that keeps its lines. */
+void cli_message_lines(const struct cli_args *args, const char *text);
 /* Returns the exit code for a failed request. */
 int cli_exit_code(const struct cli_args *args, const struct response *response);
 /* Prints why a request failed, and returns the exit code for that failure. */

@@ -40,6 +40,30 @@ void table_add_text(struct buffer *out, const char *text)
     }
 }
 
+void table_add_lines(struct buffer *out, const char *text)
+{
+    struct buffer line = {0};
+    size_t size = strlen(text);
+    while (size && (text[size - 1] == '\n' || text[size - 1] == '\r')) size--;
+    struct slice rest = slice_of(text, size);
+    for (bool first = true; rest.size; first = false) {
+        struct slice part = slice_take_until(&rest, '\n');
+        if (part.size && part.data[part.size - 1] == '\r') part.size--;
+        if (!first) buffer_add_text(out, part.size ? "\n  | " : "\n  |");
+        line.size = 0;
+        for (size_t i = 0; i < part.size; i++)
+            buffer_add_slice(&line, part.data[i] == '\t' ? SLICE("    ") : slice_of(part.data + i, 1));
+        buffer_add_byte(&line, 0);
+        table_add_text(out, (const char *)line.data);
+    }
+    buffer_free(&line);
+}
+
+enum column_kind table_text_kind(struct slice name)
+{
+    return slice_is(name, "error") ? COLUMN_LINES : COLUMN_TEXT;
+}
+
 static void shorten_cell(struct buffer *out, size_t start)
 {
     enum { EXCERPT_WIDTH = 40 };
@@ -56,7 +80,7 @@ static void add_cell(struct buffer *out, const struct column *column, const json
 {
     size_t start = out->size;
     if (json_is_string(value) && json_string_length(value))
-        table_add_text(out, json_string_value(value));
+        (column->kind == COLUMN_LINES ? table_add_lines : table_add_text)(out, json_string_value(value));
     else if (json_is_integer(value) && column->kind == COLUMN_DURATION)
         buffer_add_text(out, units_duration((uint64_t)json_integer_value(value)).text);
     else if (json_is_integer(value) && column->kind == COLUMN_BYTES)
@@ -76,11 +100,11 @@ static void add_cell(struct buffer *out, const struct column *column, const json
 
 /* --- the table --- */
 
-/* Returns the width in code points. */
+/* Returns the width of the first line in code points. */
 static int width_of(const char *text)
 {
     int width = 0;
-    for (; *text; text++) width += (*text & 0xc0) != 0x80;
+    for (; *text && *text != '\n'; text++) width += (*text & 0xc0) != 0x80;
     return width;
 }
 
@@ -91,8 +115,19 @@ static void write_cell(FILE *out, const char *text, const struct column *column,
     if (column->kind == COLUMN_NUMBER || column->kind == COLUMN_BYTES)
         fprintf(out, "%*s%s", space, "", text);
     else
-        fprintf(out, "%s%*s", text, last ? 0 : space, "");
-    fputs(last ? "\n" : "  ", out);
+        fprintf(out, "%.*s%*s", (int)strcspn(text, "\n"), text, last ? 0 : space, "");
+    if (!last) fputs("  ", out);
+}
+
+/* `cells` are consecutive NUL-terminated strings. Returns the cells of the next row. */
+static const char *write_row(FILE *out, const char *cells, const struct column *columns, const int *widths)
+{
+    const char *cell = cells;
+    for (size_t i = 0; columns[i].title; cell += strlen(cell) + 1, i++)
+        write_cell(out, cell, &columns[i], widths[i]);
+    for (; cells < cell; cells += strlen(cells) + 1) fputs(cells + strcspn(cells, "\n"), out);
+    fputc('\n', out);
+    return cell;
 }
 
 void table_write(FILE *out, const struct column *columns, const json_t *rows)
@@ -107,8 +142,9 @@ void table_write_part(FILE *out, const struct column *columns, const json_t *row
     int *widths = layout->widths;
     size_t count = 0;
     for (; columns[count].title; count++) {
+        if (layout->has_heading) continue;
         buffer_add(&cells, columns[count].title, strlen(columns[count].title) + 1);
-        if (!layout->has_heading) widths[count] = width_of(columns[count].title);
+        widths[count] = width_of(columns[count].title);
     }
     for (size_t row = 0; row < json_array_size(rows); row++)
         for (size_t i = 0; i < count; i++) {
@@ -118,9 +154,8 @@ void table_write_part(FILE *out, const struct column *columns, const json_t *row
             if (width > widths[i]) widths[i] = width;
         }
     const char *cell = (const char *)cells.data;
-    for (size_t row = 0; row <= json_array_size(rows); row++)
-        for (size_t i = 0; i < count; cell += strlen(cell) + 1, i++)
-            if (row || !layout->has_heading) write_cell(out, cell, &columns[i], widths[i]);
+    for (size_t row = layout->has_heading; row <= json_array_size(rows); row++)
+        cell = write_row(out, cell, columns, widths);
     layout->has_heading = true;
     buffer_free(&cells);
 }
@@ -141,7 +176,6 @@ static bool is_empty(const json_t *value)
 /* Appends two cells for each field, its name and its value. Returns the width of the widest name. */
 static int add_fields(struct buffer *cells, const char *prefix, json_t *object)
 {
-    static const struct column text = {.kind = COLUMN_TEXT};
     const char *name;
     json_t *value;
     int widest = 0;
@@ -159,7 +193,7 @@ static int add_fields(struct buffer *cells, const char *prefix, json_t *object)
         } else if (!is_empty(value) && (*prefix || !is_list(value))) {
             width = width_of((const char *)path.data);
             buffer_add_slice(cells, buffer_slice(&path));
-            add_cell(cells, &text, value);
+            add_cell(cells, &(struct column){.kind = table_text_kind(slice_text(name))}, value);
         }
         if (width > widest) widest = width;
         buffer_free(&path);

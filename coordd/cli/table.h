@@ -11,6 +11,7 @@ struct json_t; /* jansson's JSON value */
 enum column_kind {
     COLUMN_TEXT,
     COLUMN_EXCERPT, /* text that is shortened if it is long */
+    COLUMN_LINES,   /* text whose further lines follow below the row */
     COLUMN_NUMBER,  /* right-aligned */
     COLUMN_BYTES,   /* shown as "1.5 MiB" */
     COLUMN_DURATION /* milliseconds, shown as "1h 5m" */
@@ -37,6 +38,11 @@ struct json_t *table_value(const struct json_t *row, const char *path);
 /* Appends a user-supplied string with its control characters escaped, so that it cannot control a
  * terminal. */
 void table_add_text(struct buffer *out, const char *text);
+/* Like table_add_text, but the text keeps its lines. Those after the first are marked, so that they cannot pass for
+ * other output. */
+void table_add_lines(struct buffer *out, const char *text);
+/* Returns the kind of column for a text field with this name. */
+enum column_kind table_text_kind(struct slice name);
 /* Prints one line for each non-empty field of an object, such as "leader.token 5". Its lists of objects
  * follow as tables. The `columns` callback returns the columns for a list, or NULL to print the list as
  * JSON. */

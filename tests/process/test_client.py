@@ -341,8 +341,8 @@ def test_call(node, client, tmp_path):
     assert call("queue.enqueue", "a/b &", "payload=" + "x" * 50000)[0] == 0
     payloads = [task["payload"] for task in node.request("GET", "/v1/queues/a%2Fb%20%26/tasks?payload=true")[2]["tasks"]]
     assert sorted(map(str, payloads)) == ["1", "5", "x" * 50000, "{'n': 12345678901234567890}"] and "5" in payloads
-    assert call("queue.list_tasks", "a/b &", "key=@x&=\u00e9")[1].splitlines() == [
-        "ID".ljust(len(str(second))) + "  STATE", f"{second + 1}  blocked"]
+    assert [line.split()[:4] for line in call("queue.list_tasks", "a/b &", "key=@x&=\u00e9")[1].splitlines()] == [
+        ["TASK", "STATE", "GROUP", "KEY"], [str(second + 1), "blocked", "-", "@x&=\u00e9"]]
     assert call("counter.add", "--", "by=5", "by=-3")[1].splitlines()[:2] == ["name      by=5", "value     -3"]
     assert call("--", "counter.get", "by=5")[1].splitlines()[0] == "name      by=5"
     for arguments, said in [(("counter.add", "by=5"), "a name is missing"), (("counter.add", "n", "by=x"), "by must be"),

@@ -102,7 +102,7 @@ def test_lines_keep_their_order(client, enqueue):
     code, out, _ = enqueue("\r\n".join(lines).encode(), "--lines")
     assert code == 0 and [(task["id"], task["payload"]) for task in tasks(client)] == list(zip(out.split(), lines, strict=True))
     table = ended(client("tasks", "q"))[1].splitlines()
-    assert len(table) == len(lines) + 1 and max(map(len, table)) < 120
+    assert len(table) == len(lines) + 1 and max(map(len, table)) < 145
 
 
 @pytest.mark.parametrize("bad", [b"\xff", b"a" * 2**21], ids=["binary", "long"])

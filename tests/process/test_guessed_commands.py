@@ -20,7 +20,7 @@ def test_tables(node, client):
     assert len(table(client, "schedules")) == 3
     assert [row[:6] for row in table(client, "schedules", "da")[1:]] == [["daily", "s", "-", "1d", "UTC", "no"]]
     table(client, "enqueue", "q", "\x1b" + "é" * 100)
-    assert table(client, "tasks", "q")[1][5] == "\\x1b" + "é" * 36 + "..."
+    assert table(client, "tasks", "q")[1][8] == "\\x1b" + "é" * 36 + "..."
     assert table(client, "tasks", "q", "--state", "dead", "--json") == []
     assert ended(client("tasks", "none"))[:2] == ended(client("members", "none"))[:2] == (1, "")
 

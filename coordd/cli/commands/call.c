@@ -218,6 +218,16 @@ static bool has_field(const struct call *call)
     return false;
 }
 
+/* The table of tasks has columns that a node fills only on request. */
+static void request_payloads(struct call *call)
+{
+    const struct cli_args *args = call->args;
+    if (!describe_lists_tasks(call->operation) || args->json || cli_option(args, "field")) return;
+    for (int i = 1; i < OPERANDS_MAX && args->operands[i]; i++)
+        if (strncmp(args->operands[i], "payload=", strlen("payload=")) == 0) return;
+    add_text(call, SLICE("payload"), slice_text("true"));
+}
+
 /* Builds the request. Arguments go in the body if the method allows one, because a URL has a short limit. */
 static bool build(struct call *call, struct request *request)
 {
@@ -231,6 +241,7 @@ static bool build(struct call *call, struct request *request)
         call->json |= is_json(call->args->operands[i]);
     for (; call->next < OPERANDS_MAX && call->args->operands[call->next]; call->next++)
         if (!add_argument(call, call->args->operands[call->next])) return false;
+    request_payloads(call);
     if (call->body.size && !call->has_whole_body) json_close(&call->fields, '}');
     if (call->body.size && get) {
         cli_message(call->args,
@@ -258,6 +269,7 @@ static const struct column *columns(void *context, const char *list)
 {
     static struct list_columns list_columns;
     const struct call *call = context;
+    if (describe_lists_tasks(call->operation) && strcmp(list, "tasks") == 0) return task_columns;
     return describe_list(call->operation, list, &list_columns) ? list_columns.columns : NULL;
 }
 

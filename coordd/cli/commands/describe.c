@@ -218,7 +218,7 @@ static bool add_column(struct list_columns *list_columns, size_t at, const struc
     list_columns->columns[at] = (struct column){title, list_columns->paths[at],
                                                 is_duration                          ? COLUMN_DURATION
                                                 : field && field->type == FIELD_UINT ? COLUMN_NUMBER
-                                                                                     : COLUMN_TEXT};
+                                                                                     : table_text_kind(name)};
     return true;
 }
 
@@ -226,6 +226,23 @@ static bool is_cell(const struct field *field)
 {
     return !(field->flags & FIELD_HIDDEN) && field->type != FIELD_LIST && field->type != FIELD_RECORD &&
            field->type != FIELD_LEASES;
+}
+
+const struct column task_columns[] = {{"TASK", "id", COLUMN_TEXT},
+                                      {"STATE", "state", COLUMN_TEXT},
+                                      {"GROUP", "group", COLUMN_TEXT},
+                                      {"KEY", "key", COLUMN_TEXT},
+                                      {"ATTEMPTS", "attempts", COLUMN_NUMBER},
+                                      {"WORKER", "worker", COLUMN_TEXT},
+                                      {"SINCE", "since", COLUMN_TEXT},
+                                      {"PROGRESS", "progress", COLUMN_EXCERPT},
+                                      {"PAYLOAD", "payload", COLUMN_EXCERPT},
+                                      {"ERROR", "error", COLUMN_LINES},
+                                      {0}};
+
+bool describe_lists_tasks(const struct operation *operation)
+{
+    return strcmp(operation->name, "queue.list_tasks") == 0;
 }
 
 /* The columns are the fields of the operation's text/plain format if that format covers this list.

@@ -14,6 +14,10 @@ void describe_names(const struct operation *operation, struct buffer *out);
  * fields. */
 void describe_operation(const struct operation *operation, struct buffer *out);
 
+/* The table of `coordd tasks`, and whether an operation's list `tasks` is printed as that table. */
+extern const struct column task_columns[];
+bool describe_lists_tasks(const struct operation *operation);
+
 enum { LIST_COLUMNS_MAX = 10 };
 struct list_columns {
     struct column columns[LIST_COLUMNS_MAX + 1];

@@ -50,7 +50,7 @@ static bool reads_input(const struct cli_args *args)
 static const char *option_conflict(const struct cli_args *args)
 {
     /* The API calls the deduplication key `key`. Ignoring that guess would create duplicates. */
-    if (args->cluster.key && !args->cluster.cert && args->cluster.key != getenv("COORDD_KEY"))
+    if (cli_key_without_cert(args))
         return "--key is the private key of --cert; for a deduplication key, use --dedup-key";
     if (!cli_option(args, "lines")) return NULL;
     if (!reads_input(args)) return "--lines reads standard input; remove PAYLOAD, or write < before a file";
@@ -123,6 +123,14 @@ static bool poll_task(struct client *client, const char *queue, const char *id, 
     return done || response->status == 304;
 }
 
+static void report_failure(const struct cli_args *args, const char *id, const char *state, const char *error)
+{
+    struct buffer text = {0};
+    buffer_printf(&text, "task %s is %s%s%s", id, state, *error ? ": " : "", error);
+    cli_message_lines(args, target_text(&text));
+    buffer_free(&text);
+}
+
 static int await_result(struct client *client, const struct cli_args *args, const char *id, uint64_t wait_ms)
 {
     struct response response = {0};
@@ -141,7 +149,7 @@ static int await_result(struct client *client, const struct cli_args *args, cons
         cli_message(args, "--wait expired while waiting for task %s, which stays in the queue", id);
     } else if (strcmp(state, "done") != 0) {
         code = EXIT_REJECTED;
-        cli_message(args, "task %s is %s%s%s", id, state, *error ? ": " : "", error);
+        report_failure(args, id, state, error);
     } else if (json_is_true(json_object_get(response.json, "result_truncated"))) {
         code = EXIT_REJECTED;
         cli_message(
