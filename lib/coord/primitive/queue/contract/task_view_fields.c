@@ -129,7 +129,7 @@ static const struct field list_args_fields[] = {
     FIELD(4, TEXT, task_list_args, key, "key", .max = QUEUE_KEY_MAX,
           .about = "List only the tasks with this deduplication key."),
     FIELD(5, BOOL, task_list_args, payload, "payload",
-          .about = "Include the payload, the headers and the progress of each task."),
+          .about = "Include the payload and the headers of each task."),
     PAGE_LIMIT(6, "Maximum number of tasks to return. A page has fewer if the tasks are large."),
     PAGE_CURSOR(7, 60),
     FIELD(8, CHOICE, task_list_args, order, "order", .level = 5, .choices = order_choices,
@@ -152,8 +152,6 @@ static const struct field item_fields[] = {
     ITEM_FIELDS,
     FIELD(21, JSON, task_view, content.headers, "headers", .flags = FIELD_STRING_MAP, .level = 6,
           .about = "Headers of the task, if it has any and `payload` was requested."),
-    FIELD(24, JSON, task_view, task.progress, "progress", .level = 11,
-          .about = "Progress that a worker reported most recently, if `payload` was requested."),
     TASK_CONTENT_FIELDS(task_view, content) /* 50 to 59 */
 };
 static const struct record item_record = RECORD("task_item", task_view, item_fields);

@@ -103,8 +103,7 @@ static size_t add_item(struct apply *apply, const struct task_list_args *args, s
         task_body(apply, &item->task, &body);
         item->content = body.content;
     }
-    if (!args->payload || !rule_holds(apply, RULE_TASK_GROUPS)) item->task.progress = (struct slice){0};
-    return ITEM_BYTES + task_content_size(&item->content) + item->task.error.size + item->task.progress.size;
+    return ITEM_BYTES + task_content_size(&item->content) + item->task.error.size;
 }
 
 /* --- a list of all states ---
