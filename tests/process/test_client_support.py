@@ -93,6 +93,9 @@ def test_tasks_follows_one_customer(node: Node, client: Start) -> None:
     assert ids("--group", "a&b") == [first, second] and ids("--key", "k3") == ids("--search", "K3") == [other]
     assert ids("--group", "a&b", "--state", "ready") == [second]
     assert ids("--dedup-key", "k2") == [second]
+    past, future = "2001-01-01T00:00:00+01:00", "2200-01-01T00:00:00Z"
+    assert ids("--enqueued-after", past, "--enqueued-before", future) == [first, second, other]
+    assert ids("--enqueued-after", future) == ids("--enqueued-before", past) == []
     for options in ["--group="], ["--key="], ["--dedup-key="], ["--key=k1", "--dedup-key=k2"]:
         assert ended(client("tasks", "q", *options))[:2] == (2, ""), "a mistake must not select every customer"
     table = output(client, "tasks", "q", "--key", "k1")

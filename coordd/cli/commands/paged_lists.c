@@ -12,31 +12,31 @@ struct paged_list {
     const struct column *columns;
 };
 
-static const struct paged_list tasks =
-    {.usage =
-         {.name = "tasks",
-          .operands = "QUEUE",
-          .min_operands = 1,
-          .max_operands = 1,
-          .json = true,
-          .text =
-              "Lists the tasks of a queue that match all of the options. The table shortens long payloads "
-              "and progress values. To see a whole task with its result, run coordd queue get_task QUEUE ID.",
-          .options =
-              {{"state", "STATE", "Only the tasks in this state, e.g. ready, claimed, done or dead", false},
-               {"group", "GROUP", "Only the tasks of this task group", false},
-               {"dedup-key", "KEY",
-                "Only the tasks with this key. Without a client certificate, you can also write --key", true},
-               {"enqueued-after", "TIME",
-                "Only the tasks enqueued after this time, e.g. 2026-12-24T08:00:00Z", false},
-               {"enqueued-before", "TIME", "Only the tasks enqueued before this time", false},
-               {"search", "TEXT", "Only the tasks whose error, worker, key, group or payload contains TEXT",
-                false},
-               {"error", "TEXT", "Only the tasks with exactly this error", false},
-               {"order", "ORDER", "Which tasks come first: oldest or newest (default: oldest)", false}}},
-     .before = "/v1/queues/",
-     .after = "/tasks?payload=true",
-     .columns = task_columns};
+static const struct paged_list tasks = {
+    .usage =
+        {.name = "tasks",
+         .operands = "QUEUE",
+         .min_operands = 1,
+         .max_operands = 1,
+         .json = true,
+         .text =
+             "Lists the tasks of a queue that match all of the options. The table shortens long payloads "
+             "and progress values. To see a whole task with its result, run coordd queue get_task QUEUE ID.",
+         .options =
+             {{"state", "STATE", "Only the tasks in this state, e.g. ready, claimed, done or dead", false},
+              {"group", "GROUP", "Only the tasks of this task group", false},
+              {"dedup-key", "KEY",
+               "Only the tasks with this key. Without a client certificate, you can also write --key", true},
+              {"enqueued-after", "TIME",
+               "Only the tasks enqueued at this time or later, e.g. 2026-12-24T08:00:00Z", false},
+              {"enqueued-before", "TIME", "Only the tasks enqueued before this time", false},
+              {"search", "TEXT", "Only the tasks whose error, worker, key, group or payload contains TEXT",
+               false},
+              {"error", "TEXT", "Only the tasks with exactly this error", false},
+              {"order", "ORDER", "Which tasks come first: oldest or newest (default: oldest)", false}}},
+    .before = "/v1/queues/",
+    .after = "/tasks?payload=true",
+    .columns = task_columns};
 
 static const struct paged_list members = {
     .usage =
