@@ -26,7 +26,10 @@ static const struct field run_fields[] = {
     FIELD(2, TIME, run_view, run.at_ms, "fired", .flags = FIELD_WALL_TIME,
           .about = "Time at which the run was processed."),
     FIELD(3, CHOICE, run_view, run.outcome, "outcome", .choices = run_outcome_choices,
-          .about = "Outcome of the run."),
+          .about = "Outcome of the run. `fired` and `manual` created a task. With `skipped_overlap`, the "
+                   "task in `blocked_by` had not finished, and with `skipped_misfire`, the time was missed. "
+                   "With `deduplicated`, an unfinished task held the schedule's `key`. With `refused`, the "
+                   "queue was full or draining, or the identity that set the schedule may no longer use it."),
     FIELD(4, TEXT, run_view, task, "task", .flags = FIELD_NULL,
           .about = "ID of the task, or null if the run created none."),
     FIELD(5, UINT, run_view, run.count, "count",

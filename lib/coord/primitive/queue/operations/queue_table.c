@@ -114,24 +114,34 @@ static const struct tool get_group_tool = {
 
 /* Claims must work when there is no more room: what is worked off is what makes room. */
 static const struct operation operations[] = {
-    [OP_PUT] = {.code = 140,
-                .name = "queue.put",
-                .may = MAY_MANAGE,
-                .on = "/queues/{queue}",
-                .method = "PUT",
-                .path = "/v1/queues/{queue}",
-                .kind = OPERATION_COMMAND,
-                .flags = OPERATION_GROWS,
-                .effect = EFFECT_NEUTRAL,
-                .args = &queue_put_record,
-                .result = &queue_view_record,
-                .shown = &queue_view_record,
-                .apply = queue_put,
-                .about = "Creates a queue or replaces all of its settings.",
-                .description =
-                    "Settings that the request omits are reset to their defaults; use `queue.patch` to "
-                    "change only some. Setting `dead_letter` requires the `use` permission on that queue.",
-                .outcomes = "ok created senseless queue_not_empty precondition_failed"},
+    [OP_PUT] =
+        {.code = 140,
+         .name = "queue.put",
+         .may = MAY_MANAGE,
+         .on = "/queues/{queue}",
+         .method = "PUT",
+         .path = "/v1/queues/{queue}",
+         .kind = OPERATION_COMMAND,
+         .flags = OPERATION_GROWS,
+         .effect = EFFECT_NEUTRAL,
+         .args = &queue_put_record,
+         .result = &queue_view_record,
+         .shown = &queue_view_record,
+         .apply = queue_put,
+         .about = "Creates a queue or replaces all of its settings.",
+         .description =
+             "Settings that the request omits are reset to their defaults; use `queue.patch` to change only "
+             "some. Setting `dead_letter` requires the `use` permission on that queue. A dead-letter copy "
+             "has the task's `payload`, `headers`, `priority`, `key`, `group` and errors. Dead copies are "
+             "never forwarded. No copy is made if the dead-letter queue has reached `max_len`, or if the "
+             "client that set `dead_letter` has lost its access. After two crashes, a task is delivered "
+             "alone, and each lease gets only one such suspect at a time. It is normally dead after the "
+             "third crash, or after about six if the cause is unclear. If workers crash on many different "
+             "tasks, the crashes do not count toward `max_losses`. With the defaults, tasks normally survive "
+             "an hour of that, and die after about 8 hours. A healthy task can still die if it allows no "
+             "retry, keeps exceeding its `timeout`, shares a lease with a poison task, or is hit by an "
+             "unrelated outage after two crashes.",
+         .outcomes = "ok created senseless queue_not_empty precondition_failed"},
     [OP_GET] = {.code = 141,
                 .name = "queue.get",
                 .tool = &get_tool,
@@ -200,8 +210,12 @@ static const struct operation operations[] = {
          .array = "queue.enqueue_many",
          .plain = "id",
          .about = "Adds a task to a queue, and creates the queue if necessary.",
-         .description = "The response is 201 for a new task, and 200 if another task already holds the same "
-                        "`key`. If the body is a JSON array, up to 1,000 tasks are enqueued atomically.",
+         .description =
+             "The response is 201 for a new task, and 200 if another task already holds the same `key`. If "
+             "the body is a JSON array, up to 1,000 tasks are enqueued atomically. Task IDs are strings, and "
+             "unique across all queues. A retry with the same idempotency key may have different `headers`, "
+             "and the first ones stay. With `dedup=waiting`, the start of a key's second task cancels the "
+             "retries of the first, so the second waits if it has no `group` and the first has dependents.",
          .outcomes =
              "created ok senseless queue_full queue_draining task_duplicate task_not_found storage_quota"},
     [OP_ENQUEUE_MANY] =
@@ -222,30 +236,35 @@ static const struct operation operations[] = {
              "If one task is rejected, none is enqueued, and the error gives the position of that task.",
          .outcomes = "created ok senseless queue_full queue_draining task_duplicate task_not_found "
                      "budget_exceeded storage_quota"},
-    [OP_CLAIM] = {.code = QUEUE_CLAIM_CODE,
-                  .name = "queue.claim",
-                  .tool = &claim_tool,
-                  .may = MAY_USE,
-                  .on = "/queues/{queue}",
-                  .method = "POST",
-                  .path = "/v1/queues/{queue}/claim",
-                  .kind = OPERATION_COMMAND,
-                  .flags = OPERATION_WAITS | OPERATION_STARTS_WORK,
-                  .effect = EFFECT_STARTS,
-                  .args = &queue_claim_record,
-                  .result = &queue_claimed_record,
-                  .apply = queue_claim,
-                  .starts_lease = claim_starts_lease,
-                  .touches = queue_claim_touches,
-                  .grant = &queue_grant_kind,
-                  .plain = "tasks: id token payload",
-                  .about = "Claims tasks for a worker, optionally waiting until one is available.",
-                  .description =
-                      "If no task is available, the response is 200 with an empty `tasks` list. The worker "
-                      "holds the tasks until it finishes them or their lease expires. Send an idempotency "
-                      "key, so that a retry after a lost response returns the same tasks.",
-                  .outcomes = "ok senseless lease_not_found lease_full lease_over too_many_waiters "
-                              "session_over queue_not_found"},
+    [OP_CLAIM] =
+        {.code = QUEUE_CLAIM_CODE,
+         .name = "queue.claim",
+         .tool = &claim_tool,
+         .may = MAY_USE,
+         .on = "/queues/{queue}",
+         .method = "POST",
+         .path = "/v1/queues/{queue}/claim",
+         .kind = OPERATION_COMMAND,
+         .flags = OPERATION_WAITS | OPERATION_STARTS_WORK,
+         .effect = EFFECT_STARTS,
+         .args = &queue_claim_record,
+         .result = &queue_claimed_record,
+         .apply = queue_claim,
+         .starts_lease = claim_starts_lease,
+         .touches = queue_claim_touches,
+         .grant = &queue_grant_kind,
+         .plain = "tasks: id token payload",
+         .about = "Claims tasks for a worker, optionally waiting until one is available.",
+         .description =
+             "If no task is available, the response is 200 with an empty `tasks` list. The worker holds the "
+             "tasks until it finishes them or their lease expires. Send an idempotency key, so that a retry "
+             "after a lost response returns the same tasks. A response has at most 1 MiB of tasks. They "
+             "share a lease, and revoking it returns them to their positions without using up an attempt. A "
+             "task that never reached its worker returns in the same way, within 10 seconds. In plain text, "
+             "the payload is `-` if it is empty, the string itself if it has no quotes, backslashes or line "
+             "breaks, and JSON otherwise.",
+         .outcomes = "ok senseless lease_not_found lease_full lease_over too_many_waiters "
+                     "session_over queue_not_found"},
     [OP_CLAIM_ANY] =
         {.code = QUEUE_CLAIM_ANY_CODE,
          .name = "queue.claim_any",
@@ -351,6 +370,8 @@ static const struct operation operations[] = {
      .apply = queue_release,
      .plain = "state",
      .about = "Returns a claimed task to the queue without counting a failure.",
+     .description = "The task goes to the back of the queue, but keeps its place in an ordered task group, "
+                    "which also waits for its `delay`.",
      .outcomes = "ok task_not_found claim_lost"},
     {.code = 152,
      .name = "queue.extend",
@@ -369,7 +390,7 @@ static const struct operation operations[] = {
      .plain = "expires_in_ms cancel_requested",
      .about = "Renews the lease of a claim and reports whether the task should be cancelled.",
      .description = "The renewal also applies to all other tasks on the same lease. It does not extend the "
-                    "task's `timeout`.",
+                    "task's `timeout`. It is the only queue operation that a transaction cannot contain.",
      .outcomes = "ok task_not_found claim_lost"},
     {.code = 153,
      .name = "queue.progress",
@@ -437,7 +458,8 @@ static const struct operation operations[] = {
      .object = "/queues/{queue}/tasks/*",
      .plain = "tasks: id state",
      .about = "Lists the tasks of a queue, optionally by state, task group, key or time.",
-     .description = "A page can have fewer tasks than `limit`. The list is complete when `cursor` is null.",
+     .description = "A page can have fewer tasks than `limit`. The list is complete when `cursor` is null. A "
+                    "list by `state` can miss or repeat a task that changes between pages.",
      .outcomes = "ok queue_not_found senseless"},
     {.code = 157,
      .name = "queue.list_workers",
@@ -454,8 +476,9 @@ static const struct operation operations[] = {
      .object = "/queues/{queue}/tasks/*",
      .about = "Lists the workers of a queue with their states and statistics.",
      .description =
-         "The list has the workers that gave a name in their claims. A worker that has never had a "
-         "task from the queue is listed only while its claim waits.",
+         "The list has the workers that gave a name in their claims. A worker that has never had a task from "
+         "the queue is listed only while its claim waits. A worker that has been `working` for unusually "
+         "long is stuck. One that crashes during a task stays `working` until its lease expires.",
      .outcomes = "ok queue_not_found"},
     {.code = 158,
      .name = "queue.pause",
@@ -513,10 +536,10 @@ static const struct operation operations[] = {
      .apply = queue_purge,
      .touches = queue_touches_tasks,
      .about = "Deletes tasks, and cancels those that have not finished.",
-     .description =
-         "Claimed tasks are purged only with `state=claimed`. While `more` is true, repeat the "
-         "request with the returned `cursor`. Tasks that are enqueued after the first request are not "
-         "purged. With `state`, tasks that change state after the first request are not purged either.",
+     .description = "Claimed tasks are purged only with `state=claimed`. While `more` is true, repeat the "
+                    "request with the returned `cursor`. Tasks that are enqueued after the first request are "
+                    "not purged. With `state`, tasks that change state after the first request are not "
+                    "purged either. Finished tasks that others depend on are kept.",
      .outcomes = "ok queue_not_found senseless"},
     {.code = 162,
      .name = "queue.redrive",
@@ -532,12 +555,13 @@ static const struct operation operations[] = {
      .apply = queue_redrive,
      .touches = queue_touches_tasks,
      .about = "Retries dead tasks with a new retry budget.",
-     .description = "It can be called on the source queue or on its dead-letter queue; either way, the task "
-                    "runs again in the source queue and its dead-letter copy is cancelled. A call on the "
-                    "dead-letter queue also requires the `manage` permission on the source queues. Tasks "
-                    "that cannot run as they were enqueued stay dead, and count in `kept`. While `more` is "
-                    "true, repeat the request with the returned `cursor`. Tasks that die after the first "
-                    "request are not redriven.",
+     .description =
+         "It can be called on the source queue or on its dead-letter queue; either way, the task runs again "
+         "in the source queue and its dead-letter copy is cancelled. A call on the dead-letter queue also "
+         "requires the `manage` permission on the source queues. Tasks that cannot run as they were enqueued "
+         "stay dead, and count in `kept`. While `more` is true, repeat the request with the returned "
+         "`cursor`. Tasks that die after the first request are not redriven. A task keeps its dependencies, "
+         "and its `attempts` keep counting. A copy whose original has been deleted becomes a new task.",
      .outcomes = "ok queue_not_found task_not_found task_over senseless"},
     {.code = 164,
      .name = "queue.get_group",
