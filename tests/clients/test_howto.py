@@ -13,7 +13,7 @@ import pytest
 from tests.clients.driver import LANGUAGES, environment, missing_tools
 from tests.support.node import TOP, Node, until
 
-PROGRAMS = {"run-one-job": ["job"], "elect-a-leader": ["leader"], "worker-pool": ["worker"],
+PROGRAMS = {"run-one-job": ["job"], "elect-a-leader": ["leader"], "queues": ["worker"],
             "service-discovery": ["register", "look up"]}
 
 
@@ -65,7 +65,9 @@ def programs(request, tmp_path_factory):
     language, sources = LANGUAGES[request.param], {}
     for page, names in PROGRAMS.items():
         text = (TOP / "api" / "guide" / f"{page}.md").read_text()
-        sources.update(zip(names, re.findall(rf"(?ms)^```{language.FENCE}\n(.*?)^```$", text), strict=True))
+        blocks = re.findall(rf"(?ms)^```{language.FENCE}\n(.*?)^```$", text)
+        files = [TOP / "deploy/examples/programs" / f"{name}.{language.FENCE}" for name in names]
+        sources.update(zip(names, blocks or [file.read_text() for file in files], strict=True))
     commands = language.examples(tmp_path_factory.mktemp(request.param), list(sources.values()))
     with Node(tmp_path_factory.mktemp("node")) as node:
         yield Programs(dict(zip(sources, commands)), node, request.param)

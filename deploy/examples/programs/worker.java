@@ -1,0 +1,14 @@
+import coordd.*;
+
+public class Main {
+    record Mail(String to) {}
+
+    public static void main(String[] args) throws InterruptedException {
+        Running worker = Client.create().work("mail", Mail.class, WorkOptions.concurrency(8), task -> {
+            if (!task.payload().to().contains("@")) throw AttemptException.permanent("invalid address");
+            return "sent to " + task.payload().to();
+        });
+        Runtime.getRuntime().addShutdownHook(new Thread(worker::close));
+        worker.await();
+    }
+}
