@@ -66,8 +66,10 @@ def programs(request, tmp_path_factory):
     for page, names in PROGRAMS.items():
         text = (TOP / "api" / "guide" / f"{page}.md").read_text()
         blocks = re.findall(rf"(?ms)^```{language.FENCE}\n(.*?)^```$", text)
-        files = [TOP / "deploy/examples/programs" / f"{name}.{language.FENCE}" for name in names]
-        sources.update(zip(names, blocks or [file.read_text() for file in files], strict=True))
+        if not blocks:
+            file = "Worker.java" if language.FENCE == "java" else f"worker.{language.FENCE}"
+            blocks = [(TOP / "deploy/examples/programs" / file).read_text().replace("class Worker", "class Main")]
+        sources.update(zip(names, blocks, strict=True))
     commands = language.examples(tmp_path_factory.mktemp(request.param), list(sources.values()))
     with Node(tmp_path_factory.mktemp("node")) as node:
         yield Programs(dict(zip(sources, commands)), node, request.param)

@@ -83,10 +83,10 @@ def test_the_manual_has_every_command_and_option(prefix):
 @pytest.mark.parametrize("words, expected", [
     (["ser"], {"serve"}), (["serve", "--data"], {"--data-dir"}), (["serve", "--peer-c"], {"--peer-cert", "--peer-ca"}),
     (["dance", "--"], set()), (["back"], {"backup"}), (["import-"], {"import-zookeeper"}),
-    (["ini"], {"init"}), (["init", "--wa"], {"--wait"}), (["que"], {"queue", "queues"}), (["schedule"], {"schedule", "schedules"}),
-    (["queue", "red"], {"redrive"}), (["queue", "list_t"], {"list_tasks"}), (["schedule", "r"], {"run", "resume"}),
-    (["queue", "pause", "q", "--fi"], {"--field"}), (["call", "queue.pause", "--fe"], {"--fence"}), (["tasks", "q", "--gr"], {"--group"}),
-    (["lock", "acq"], set()), (["queue", "pause", "res"], set())], ids=" ".join)
+    (["ini"], {"init"}), (["init", "--wa"], {"--wait"}), (["que"], {"queue", "queues"}), (["tasks", "q", "--gr"], {"--group"}),
+    (["schedule"], {"schedule", "schedules"}), (["queue", "red"], {"redrive"}), (["queue", "list_t"], {"list_tasks"}),
+    (["schedule", "r"], {"run", "resume"}), (["queue", "pause", "q", "--fi"], {"--field"}), (["lock", "acq"], set()),
+    (["call", "queue.pause", "--fe"], {"--fence"}), (["queue", "pause", "res"], set())], ids=" ".join)
 def test_bash_completes(prefix, words, expected):
     script = '. "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _coordd; printf "%s\\n" "${COMPREPLY[@]}"'
     completion = prefix / "share" / "bash-completion" / "completions" / "coordd"

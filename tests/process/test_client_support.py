@@ -101,8 +101,8 @@ def test_tasks_follows_one_customer(node: Node, client: Start) -> None:
     table = output(client, "tasks", "q", "--key", "k1")
     assert output(client, "queue", "list_tasks", "q", "key=k1") == table
     shown = dict(zip(*map(str.split, table), strict=True))
-    assert shown | {"SINCE": ""} == {"TASK": first, "STATE": "claimed", "GROUP": "a&b", "KEY": "k1", "ATTEMPTS": "1", "WORKER": "w",
-                                     "SINCE": "", "PROGRESS": '{"row":900}', "PAYLOAD": "k1", "ERROR": "-"}
+    assert shown | {"SINCE": ""} == {"TASK": first, "STATE": "claimed", "GROUP": "a&b", "KEY": "k1", "ATTEMPTS": "1",
+                                     "WORKER": "w", "SINCE": "", "PROGRESS": '{"row":900}', "PAYLOAD": "k1", "ERROR": "-"}
     assert output(client, "queue", "list_tasks", "q", "key=k1", "payload=false")[1].split()[-2] == "-"
 
 
@@ -110,7 +110,7 @@ ERROR = "Traceback:\r\n\tat \x9b2J\u202e%s\n\n" + "x" * 100 + "\n"
 LINES = ["  |     at \\x9b2J\\u202e%s", "  |", "  | " + "x" * 100]
 
 
-@pytest.mark.parametrize("command", ["tasks q", "tasks q --error", "queue list_tasks q", "queue get_task q", "enqueue q --wait=1h"])
+@pytest.mark.parametrize("command", ["tasks q", "tasks q --error", "queue list_tasks q", "queue get_task q", "enqueue"])
 def test_an_error_keeps_its_lines_and_controls_no_terminal(node: Node, client: Start, command: str) -> None:
     producer = client("enqueue", "q", "work", "--wait=1h")
     [task] = until(lambda: node.request("POST", "/v1/queues/q/claim?wait=1s&ttl=1h")[2].get("tasks"), "the task exists")

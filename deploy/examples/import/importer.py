@@ -42,19 +42,19 @@ def run(client: coordd.Client, file: Path) -> bool:
         if counts["length"] + counts["claimed"] == 0:
             return counts["done"] == len(rows)
         time.sleep(0.5)  # This limits the output. The long poll returns None if nothing has changed for a minute.
-        counts = client.call("queue.get_group", {"queue": QUEUE, "group": group, "since": counts["revision"], "wait": 60}) or counts
+        since = counts["revision"]
+        counts = client.call("queue.get_group", {"queue": QUEUE, "group": group, "since": since, "wait": 60}) or counts
 
 
 def work(client: coordd.Client, file: str) -> None:
     mutex = threading.Lock()
 
     def store(task: coordd.Task) -> None:
-        match task.payload["row"]:
-            case [name, address] if "@" in address:
-                with mutex, database:  # The primary key makes a repeated task harmless.
-                    database.execute("INSERT OR IGNORE INTO people VALUES (?, ?, ?)", (task.payload["id"], name, address))
-            case _:
-                raise coordd.Permanent("expected a name and a mail address")
+        row = task.payload["row"]
+        if len(row) != 2 or "@" not in row[1]:
+            raise coordd.Permanent("expected a name and a mail address")
+        with mutex, database:  # The primary key makes a repeated task harmless.
+            database.execute("INSERT OR IGNORE INTO people VALUES (?, ?, ?)", (task.payload["id"], *row))
 
     stop = threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stop.set())

@@ -34,7 +34,8 @@ def post(url: str, event_id: str, body: bytes) -> http.client.HTTPResponse:
     with contextlib.closing(connect(parts.hostname, parts.port, timeout=30)) as connection:
         target = parts._replace(scheme="", netloc="", fragment="").geturl() or "/"
         connection.request("POST", target, body, {"Content-Type": "application/json", "Webhook-Id": event_id})
-        return connection.getresponse()
+        response: http.client.HTTPResponse = connection.getresponse()
+    return response
 
 
 def work(client: coordd.Client) -> None:

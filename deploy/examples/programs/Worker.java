@@ -1,6 +1,9 @@
-import coordd.*;
+import coordd.AttemptException;
+import coordd.Client;
+import coordd.Running;
+import coordd.WorkOptions;
 
-public class Main {
+public class Worker {
     record Mail(String to) {}
 
     public static void main(String[] args) throws InterruptedException {
