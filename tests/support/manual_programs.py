@@ -7,7 +7,7 @@ from tests.support.node import TOP
 FILES = TOP / "deploy/examples/programs"
 # Each program's page, and its position among the programs of that page.
 PLACES = {"job": ("locks", 0), "leader": ("elections", 0), "register": ("groups", 0), "lookup": ("groups", 1),
-          "test": ("testing", 0), "worker": ("worker-pool", 0)}
+          "test": ("testing", 0), "worker": ("queues", 0)}
 TESTS = {"ts": "billing.test.ts", "go": "billing_test.go", "java": "BillingTest.java"}
 
 
