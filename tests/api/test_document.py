@@ -261,6 +261,8 @@ def test_every_operation_of_transactions(client, api, document, name):
             without_waiting(item, 0)
             if operation in ("group.put", "group.patch"):
                 item |= {"detector": "phi", "guard": 30, "eject": 50, "shards": 2}  # Most of the other settings need one of these.
+            if operation == "queue.enqueue" and seed:  # Debouncing excludes several other options.
+                item = {key: value for key, value in item.items() if key not in ("debounce", "max_delay", "named")}
             client.send("POST", "/v1/txn", {"then": [item]})
             status, answer = api.reply(client, "txn")
             if status == 200:

@@ -17,10 +17,10 @@ PROGRAMS = {
     "api/test_examples.py": ("deploy/examples/*/*.sh", "deploy/examples/*/*.py"),
     "api/test_guide.py": ("README.md", "api/guide/*.md"),
     "clients/test_conformance.py": ("tests/clients/drivers/**/*",),
-    "clients/test_fixtures.py": ("api/guide/testing.md", "tests/clients/fixtures/*", "api/clients/go/coorddtest/*_test.go"),
+    "clients/test_fixtures.py": ("api/guide/testing.md", "deploy/examples/programs/[Bb]illing*", "tests/clients/fixtures/*",
+                                 "api/clients/go/coorddtest/*_test.go"),
     "clients/test_go.py": ("api/clients/go/**/*_test.go",),
-    "clients/test_howto.py": tuple(f"api/guide/{page}.md" for page in
-                                   ("run-one-job", "elect-a-leader", "worker-pool", "service-discovery")),
+    "clients/test_howto.py": ("api/guide/*.md", "deploy/examples/programs/*"),
     "clients/test_java.py": ("tests/clients/java/*", "api/clients/java/curator.md"),
     "clients/test_named_tasks.py": ("tests/clients/task_vectors.json",),
     "clients/test_python_apps.py": ("api/clients/python/README.md",),

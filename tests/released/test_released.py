@@ -127,9 +127,10 @@ def new(node):
 
 
 def test_the_api_only_grows(old, new, node):
+    pages = {tag["name"]: tag.get("externalDocs") for tag in new["tags"]}
     for tag in old["tags"]:
-        if "externalDocs" in tag:
-            assert node.request("GET", urldefrag(tag["externalDocs"].pop("url")).url)[0] == 200, tag["name"]
+        if tag.pop("externalDocs", None):  # A topic keeps a page, but that page can have another name.
+            assert node.request("GET", urldefrag(pages[tag["name"]]["url"]).url)[0] == 200, tag["name"]
     assert len(old["paths"]) > 50
     assert not losses(old, new)
     assert {name for name in required(new) if name[1] in old["paths"].get(name[0], ())} == required(old)
