@@ -17,6 +17,8 @@ static inline uint64_t task_rank(const struct queue *queue, const struct task *t
 void task_put_ready(struct queue *queue, const struct task *task);
 /* Returns false if the task was not in KEY_READY. */
 bool task_remove_ready(struct queue *queue, const struct task *task);
+/* Call this after replacing a task in KEY_READY, which may no longer be a suspect. Its group keeps its turn. */
+void task_stay_ready(struct queue *queue, const struct task *task);
 /* Recomputes the rank of a ready task from its current priority and the queue's current settings. */
 void task_rank_again(struct queue *queue, struct task *task);
 

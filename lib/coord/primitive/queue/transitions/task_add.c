@@ -119,8 +119,8 @@ static void replace_place(struct queue *queue, const struct task_options *option
     }
     if (task->priority != priority_before)
         task_rank_again(queue, task);
-    else if (task->stage == STAGE_READY && task_remove_ready(queue, task))
-        task_put_ready(queue, task);
+    else if (task->stage == STAGE_READY)
+        task_stay_ready(queue, task);
     store_replaced(queue, task);
 }
 
@@ -178,17 +178,27 @@ static struct list parents_to_set(struct apply *apply, const struct task_options
     return parents;
 }
 
-/* Gives the task another group or other parents, or ends its backoff. It loses its position. */
+/* Gives the task another group or other parents, or ends its backoff. It loses its position, unless it has
+ * `max_delay` and stays ready: a stream of replacements would then keep it behind the backlog forever. */
 static void replace_anew(struct queue *queue, const struct task_options *options, struct list parents,
-                         struct task *task)
+                         struct task *task, const struct task *before)
 {
-    uint64_t state_before = task->state;
     if (parents.count) task->on_dep_fail = options->on_dep_fail ? options->on_dep_fail : DEP_FAIL_CANCEL;
     struct slice over = add_parents(queue->apply, task, parents);
+    struct slice group = options->group.size ? options->group : task->group;
+    enum task_state state = first_state(queue->apply, task);
+    bool stays = options->max_delay_ms && before->state == TASK_READY && state == TASK_READY && !over.size;
+    if (stays && slice_equal(group, task->group)) {
+        replace_place(queue, options, task, before->priority);
+        return;
+    }
     task->expires_ms = 0;
-    task_begin_again(queue, task, options->group.size ? options->group : task->group,
-                     first_state(queue->apply, task));
-    if (task->state == state_before) task_emit(queue, task, QUEUE_TASK_REPLACED);
+    task_begin_again(queue, task, group, state);
+    if (stays && task->state == TASK_READY) {
+        task->since_ms = before->since_ms;
+        task_rank_again(queue, task);
+    }
+    if (task->state == before->state) task_emit(queue, task, QUEUE_TASK_REPLACED);
     if (over.size) task_cancel(queue, task, over);
 }
 
@@ -212,7 +222,7 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct li
         task->expires_ms = task->ttl_ms ? apply->time_ms + task->ttl_ms : 0;
     replace_start(queue, &spec->options, task);
     if (is_new && (parents.count || changes_group || (before.attempts && task->state == TASK_SCHEDULED)))
-        replace_anew(queue, &spec->options, parents, task);
+        replace_anew(queue, &spec->options, parents, task, &before);
     else if (task->state == TASK_SCHEDULED && !task_is_to_come(apply, task))
         start_replaced(queue, task, &before);
     else if (task->state == TASK_READY && rule_holds(apply, RULE_REPLACED_TASKS))
