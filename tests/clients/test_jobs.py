@@ -140,3 +140,4 @@ def test_a_job_reports_its_status_and_can_be_cancelled(everyone: Everyone) -> No
         assert t.c.do("status", **named(t), task=waiting)["state"] == "cancelled", t.name
         assert t.c.do("cancel_job", **named(t), task=waiting, reason="again") is False, t.name
         t.c.send("cancel_job", **named(t), task="1", reason="unknown").error("refused", "task_not_found")
+        t.c.send("status", **named(t), task="1").error("refused", "task_not_found")

@@ -19,7 +19,7 @@ import { SessionHandle } from "./session.js";
 import { causedBy, either } from "./signals.js";
 import { Standby } from "./standby.js";
 import { milliseconds, sleep, waitOf } from "./time.js";
-import type { Arguments, KvEntries, KvEntry, Results, Txn, TxnArgs } from "./types.js";
+import type { Arguments, KvEntries, KvEntry, Results, Task, Txn, TxnArgs } from "./types.js";
 import { watch } from "./watch.js";
 import { work as runWorker } from "./worker.js";
 
@@ -172,7 +172,7 @@ export class Coordd implements AsyncDisposable {
   }
 
   /** Reads the task, which includes its `state` and `progress`. */
-  status(target: string | NamedTask, id: string, options: api.ReadOptions = {}): Promise<Results["queue.get_task"]> {
+  status(target: string | NamedTask, id: string, options: api.ReadOptions = {}): Promise<Task> {
     return this.#producer.status(target, id, options);
   }
 
