@@ -293,7 +293,7 @@ uint64_t lease_clock_time_ms(const struct lease_clock *clock, uint64_t now_ms)
  * a leader whose turns are all slow still expires leases. */
 void lease_time_pause(struct lease_clock *clock, uint64_t gap_ms, uint64_t now_ms)
 {
-    if (gap_ms <= AHEAD_HEARTBEATS * clock->heartbeat_ms || !lease_clock_dormant_count(clock)) return;
+    if (gap_ms <= AHEAD_HEARTBEATS * clock->heartbeat_ms || !lease_clock_needs_time(clock)) return;
     clock->stopped_ms += gap_ms - clock->heartbeat_ms;
     clock->started_ms = now_ms; /* A successor's lease time has not stopped. */
 }

@@ -8,6 +8,7 @@
 #include "base/min_max.h"
 #include "coord/lease/lease_clock.h"
 #include "coord/lease/lease_dormant.h"
+#include "coord/level.h"
 #include "coord/thresholds.h"
 
 enum {
@@ -126,7 +127,8 @@ static inline struct lease_silent_item checkpoint(struct lease_clock *clock, str
                                                   uint64_t now_ms)
 {
     timed->noted = true;
-    set_aging(clock, timed, timed->ttl_ms > thresholds.short_lease_ms);
+    set_aging(clock, timed,
+              timed->ttl_ms > thresholds.short_lease_ms && level_of(clock->rows) >= LEASE_AGING_LEVEL);
     return (struct lease_silent_item){timed->lease, timed->generation, timed->over_ms - now_ms};
 }
 

@@ -3,6 +3,7 @@
 #include "coord/lease/lease_clock.h"
 #include "coord/lease/lease_dormant.h"
 #include "coord/lease/lease_extend.h"
+#include "coord/level.h"
 #include "coord/primitive/kv/kv_import.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/small_slices.h"
@@ -298,8 +299,8 @@ static size_t record_ages(void)
     size_t count = 0;
     for (size_t place = 0; place != SIZE_MAX;)
         count += lease_clock_long(leases, now_ms, 1, &place, items + count, MANY - count);
-    operation_lease_silent->apply(
-        entry(), &(struct lease_silent_args){term, {items, count}, lease_clock_time_ms(leases, now_ms)});
+    uint64_t time_ms = level_of(rows) >= LEASE_AGING_LEVEL ? lease_clock_time_ms(leases, now_ms) : 0;
+    operation_lease_silent->apply(entry(), &(struct lease_silent_args){term, {items, count}, time_ms});
     commit(0);
     return count;
 }
@@ -322,6 +323,26 @@ static void one_checkpoint_lets_a_lease_age_under_every_leader(void **state)
     assert_false(lease_clock_hear(leases, lease, now_ms));
     crash(now_ms + 1000);
     assert_int_equal(remaining(lease), TTL_MS);
+}
+
+/* A rolling upgrade stops several nodes under one leader, and then raises the level. */
+static void a_checkpoint_of_an_older_level_is_repeated(void **state)
+{
+    (void)state;
+    thresholds.resident_leases = MANY;
+    level_begin(rows, LEASE_AGING_LEVEL - 1);
+    uint64_t lease = create();
+    for (int stops = 0; stops < 2; stops++) {
+        now_ms += 3000;
+        assert_int_equal(record_ages(), 1);
+        assert_false(lease_clock_needs_time(leases));
+    }
+    level_begin(rows, LEASE_AGING_LEVEL);
+    assert_int_equal(record_ages(), 1);
+    now_ms += 3000;
+    assert_int_equal(record_ages(), 0);
+    crash(10);
+    assert_int_equal(remaining(lease), TTL_MS - 9000);
 }
 
 /* The TTL runs out before the new leader's machine has started. */
@@ -460,6 +481,19 @@ static void a_long_pause_delays_the_dormant_leases_and_no_later_one(void **state
     assert_int_equal(expire(1), 1);
 }
 
+static void a_long_pause_does_not_age_a_lease(void **state)
+{
+    (void)state;
+    thresholds.resident_leases = MANY;
+    uint64_t lease = create();
+    now_ms += 3000;
+    record_ages();
+    pause_for(3 * (uint64_t)TTL_MS);
+    commit(0);
+    crash(now_ms);
+    assert_int_equal(remaining(lease), TTL_MS - 3000 - HEARTBEAT_MS);
+}
+
 /* Another leader may have continued the lease time during the pause. */
 static void a_report_without_a_round_counts_the_pause(void **state)
 {
@@ -554,6 +588,7 @@ int main(void)
         TEST(a_renewal_after_the_checkpoint_of_a_stop_is_logged),
         TEST(renewals_cannot_fill_the_memory_with_long_leases),
         TEST(one_checkpoint_lets_a_lease_age_under_every_leader),
+        TEST(a_checkpoint_of_an_older_level_is_repeated),
         TEST(the_margin_of_an_aging_lease_passes_once),
         TEST(a_restore_gives_an_aging_lease_its_full_ttl),
         TEST(an_aging_lease_becomes_dormant_only_once_it_is_silent),
@@ -562,6 +597,7 @@ int main(void)
         TEST(extending_a_dormant_lease_wakes_it),
         TEST(leases_that_expire_together_are_loaded_in_slices),
         TEST(a_long_pause_delays_the_dormant_leases_and_no_later_one),
+        TEST(a_long_pause_does_not_age_a_lease),
         TEST(a_report_without_a_round_counts_the_pause),
         TEST(a_leader_frees_its_earlier_term_before_it_loads_the_leases_again),
         TEST(a_lease_that_is_loaded_late_counts_from_the_start_of_the_term),
