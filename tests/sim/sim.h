@@ -123,6 +123,7 @@ extern const char *const fault_names[FAULT_KINDS];
     X(TRANSFER_DONE)                                                                                         \
     X(LEASE_EXPIRED)                                                                                         \
     X(LEASE_DORMANT)                                                                                         \
+    X(LEASE_AGED)                                                                                            \
     X(LEASE_WOKEN)                                                                                           \
     X(LEASE_STORM)                                                                                           \
     X(EXPIRY_ABORTED)                                                                                        \

@@ -88,6 +88,7 @@ static void check_inherited_deadlines(const struct sim_node *sim)
     for (row.id = 0; lease_next(node->rows, &arena, row.id, &row);) {
         uint64_t left_ms = lease_clock_remaining(node->leases, row.id, node->now_ms);
         if (left_ms) check_deadline(sim, &row, node->now_ms + left_ms);
+        if (row.aging_ms && row.aging_ms < lease_stored_time_ms(node->rows)) mark(MARK_LEASE_AGED);
     }
     arena_free(&arena);
 }
