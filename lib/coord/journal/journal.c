@@ -213,10 +213,17 @@ struct reader {
     bool is_cut_short;            /* The allowance has ended before the entries. */
 };
 
+/* Such a request gets a 304, or waits, if no event matches. Only the whole search can decide that. */
+static bool asks_for_news(const struct list_args *args)
+{
+    return (args->since || args->since_time_ms) && !args->cursor.size;
+}
+
 static struct reader reader_before(struct apply *apply, const struct list_args *args, uint64_t number)
 {
     /* A log entry does what it did in its release. Its transaction pays for a whole page (budget.h). */
-    struct reader reader = {.allowance = apply->is_entry ? UINT64_MAX : thresholds.page_names};
+    struct reader reader = {.allowance =
+                                apply->is_entry || asks_for_news(args) ? UINT64_MAX : thresholds.page_names};
     for (enum journal_history history = 0; history < HISTORY_COUNT; history++)
         if (history == HISTORY_RING || !args->kind || args->kind == JOURNAL_ACTION)
             reader.next[history] = journal_number_before(apply->rows, history, number);
@@ -294,8 +301,7 @@ static void list(struct apply *apply, const void *arguments)
     }
     if (reader.is_cut_short)
         journal->cursor = arena_printf(apply->arena, "%llu", (unsigned long long)reader.last);
-    bool changed = journal->events.count || (!args->since && !args->since_time_ms) || args->cursor.size ||
-                   journal->cursor.size;
+    bool changed = journal->events.count || !asks_for_news(args);
     apply_answer(apply, changed ? OUTCOME_OK : OUTCOME_UNCHANGED, &journal_record, journal);
 }
 

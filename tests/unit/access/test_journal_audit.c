@@ -124,11 +124,21 @@ static void a_page_inspects_a_bounded_number_of_entries(void **state)
     struct coord_world *world = *state;
     store(world, action("first", "policy.put", "/auth/policies/a", 1), 2);
     store(world, action("other", "lock.break", "/locks/a", 1), thresholds.page_names);
-    assert_int_equal(coord_world_ask(world, "journal.list", "{\"path\":\"/auth\",\"since\":1}"), OUTCOME_OK);
+    assert_int_equal(coord_world_ask(world, "journal.list", "{\"path\":\"/auth\"}"), OUTCOME_OK);
     assert_true(!coord_world_says(world, "first") && coord_world_says(world, "\"cursor\":\"3\""));
     assert_int_equal(coord_world_ask(world, "journal.list", "{\"path\":\"/auth\",\"cursor\":\"3\"}"),
                      OUTCOME_OK);
     assert_true(coord_world_says(world, "first") && coord_world_says(world, "\"cursor\":null"));
+}
+
+/* Any other outcome would end a long poll immediately, again and again. */
+static void many_excluded_entries_are_no_news(void **state)
+{
+    struct coord_world *world = *state;
+    store(world, action("first", "policy.put", "/auth/policies/a", 1), 2);
+    store(world, action("other", "lock.break", "/locks/a", 1), thresholds.page_names);
+    assert_int_equal(coord_world_ask(world, "journal.list", "{\"path\":\"/queues\",\"since\":1}"),
+                     OUTCOME_UNCHANGED);
 }
 
 static void expect_arguments(struct coord_world *world, const char *operation, const char *json,
@@ -205,6 +215,7 @@ int main(void)
         COORD_TEST(a_full_journal_of_level_4_continues_at_level_5),
         COORD_TEST(pages_merge_the_histories_and_end_after_large_entries),
         COORD_TEST(a_page_inspects_a_bounded_number_of_entries),
+        COORD_TEST(many_excluded_entries_are_no_news),
         COORD_TEST(arguments_have_the_rights_but_no_secrets_or_payloads),
         COORD_TEST(the_largest_policy_is_recorded_whole),
         COORD_TEST(a_reason_makes_a_write_an_action_from_level_11),
