@@ -401,3 +401,16 @@ def test_a_member_is_woken_by_each_change_of_its_shards_and_by_no_other(node, cl
     assert woken("b", ("PUT", "/members/c"), ("POST", "/members/b/drain")) == [("revoking", "b")]
     assert woken("d", acknowledgment("b"), ("PUT", "/members/d"), ("POST", "/members/c/drain")) == [("revoking", "c")]
     assert woken("d", ("PUT", "/members/e"), ("POST", "/members/d/drain")) == []
+
+
+@pytest.mark.parametrize("query, assume_dead", [("member=a", "false"), ("member=a", "true"), ("key=k", "true"), ("", "false")])
+def test_the_deletion_of_a_group_ends_the_polls_of_its_shards(node, client, base, query, assume_dead):
+    group = f"/v1/groups/{base}"
+    client.request("PUT", f"{group}?ttl=1h&shards=1&rebalance=0s")
+    client.request("PUT", f"{group}/members/a")
+    until(lambda: client.request("GET", f"{group}/shards?member=a")[2]["shards"], "the member owns the shard")
+    polling, revision = filtered_poll(node, client, f"{group}/shards?{query}")
+    with polling:
+        assert client.request("DELETE", f"{group}?force=true&assume_dead={assume_dead}")[0] < 300
+        assert client.request("GET", f"{group}/shards?{query}&since={revision}&wait=1ms")[0] == 404
+        assert read_answer(polling.connection)[0] == 404

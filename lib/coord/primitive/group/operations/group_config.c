@@ -145,6 +145,7 @@ void group_delete(struct apply *apply, const void *arguments)
         if (former_must_wait(apply, args->assume_dead)) take_away_members(&group);
         group.config.leader = false;
         group.config.shards = 0;
+        group_shards_announce_end(&group);
         group_shards_forget(&group);
         delete_members(&group);
         group_set_timer(&group, GROUP_WORK_LEADER, 0);

@@ -129,6 +129,17 @@ void group_shards_let_go(struct group *group, const struct member *member)
     }
 }
 
+void group_shards_announce_end(struct group *group)
+{
+    struct shard shard;
+    if (!rule_holds(group->apply, RULE_SHARDS_INDEXED)) return;
+    for (uint64_t number = 0; number < group->row.shards; number++) {
+        CHECK(shard_get(group, number, &shard));
+        if (shard.state != SHARD_FREE)
+            emit(group, &(struct shard){.number = number, .token = shard.token, .state = SHARD_FREE}, &shard);
+    }
+}
+
 /* A shard that got its token in this entry cannot get another, so it stays free until the next entry. */
 void group_shards_pass_on(struct group *group, const struct member *member)
 {

@@ -29,6 +29,8 @@ void shards_sooner(struct group *group, uint64_t at_ms);
 void group_shards_look(struct group *group);
 /* Frees the shards of a member that has failed or left. */
 void group_shards_let_go(struct group *group, const struct member *member);
+/* Reports every owned shard as free. Call it before the shards are deleted, whose watchers see no other event. */
+void group_shards_announce_end(struct group *group);
 /* Passes the member's shards, with new tokens, to the process that replaces it under the same ID. */
 void group_shards_pass_on(struct group *group, const struct member *member);
 /* Gives a member that has recovered from a failure those of its shards that are still free. */
