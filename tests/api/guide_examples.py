@@ -37,6 +37,7 @@ PORT = re.compile(r"(?<=:)74\d\d\b")
 UNREPLACED_PORT = re.compile(r"(?<![\w.])740[01]\b|:74\d?[$\[{]")
 EXACT_NUMBERS = {"status", "value", "previous", "count", "attempt", "attempts", "permits", "version", "waiters", "position"}
 VARYING = re.compile(r"\b(?:[\w-]*_[\w-]{30,}|L?[0-9a-fA-F]*[0-9][0-9a-fA-F]*)\b|\d+")  # secrets, IDs and numbers
+NOTICE = re.compile(r"(?m)^coordd (?:lock|elect): waiting for .*\n")  # It appears only if the wait happens to last three seconds.
 
 PRELUDE = r"""set -e -o pipefail
 stream() {
@@ -63,7 +64,7 @@ class Example:
         if self.match["form"] is None:
             return '"type":"urn:coordd:' not in self.printed
         if self.match["form"] == "text":
-            return masked(self.printed).split() == masked(self.match["shown"]).split()
+            return masked(self.printed).split() == masked(NOTICE.sub("", self.match["shown"])).split()
         try:
             return masked(parse_json_values(self.printed)) == masked(parse_json_values(self.match["shown"]))
         except ValueError:
@@ -134,7 +135,7 @@ def run_page(text, directory):
             "COORDD_LISTEN": f"127.0.0.1:{ports['7400']}", "PATH": f"{Path(binary()).resolve().parent}:{os.environ['PATH']}"})
     started = [(example, outputs / str(number)) for number, example in enumerate(examples) if (outputs / str(number)).exists()]
     for example, output in started:
-        example.printed = output.read_text(errors="replace").replace(f"{work}/", "")
+        example.printed = NOTICE.sub("", output.read_text(errors="replace")).replace(f"{work}/", "")
         for shown, used in ports.items():
             example.printed = re.sub(rf":{used}\b", f":{shown}", example.printed)
     assert status == 0, f"an example ended with status {status}:{started[-1][0] if started else script}"
