@@ -39,11 +39,15 @@ const normalize = (text) => text.toLowerCase().replace(/[-_]/g, " ");
  * @param {string} query @returns {string[]} */
 const wordsOf = (query) => query.split(/\s+/).map((word) => normalize(word).replace(/^["'`“‘„( ]+|["'`”’“),.:;?! ]+$/g, "")).filter(Boolean);
 
-/** Returns the words that say what a question is about.
+/** Makes "retrying" find "retries". A stem matches the start of any longer word. Error codes stay whole.
+ * @param {string} word @returns {string} */
+const stemOf = (word) => word.replace(/^([a-z]{4,}?)(ying|ies|ied|ing|ed|es|[esy])$/, "$1");
+
+/** Returns the stems of the words that say what a question is about.
  * @param {string[]} words @returns {string[]} */
 function keywordsOf(words) {
   const keywords = words.filter((word) => !FILLERS.test(word));
-  return [...new Set(keywords.length ? keywords : words)];
+  return [...new Set((keywords.length ? keywords : words).map(stemOf))];
 }
 
 /** Titles and headings count most. A section may lack a third of the keywords, because a question often uses other words than its answer.

@@ -39,6 +39,7 @@ export async function theSearchPutsTheRightPageFirst(t) {
   const pages = {
     cron: "schedules", '"lock_held"': "reference/errors", mutex: "locks", "what does lock_held mean?": "reference/errors",
     celery: "libraries/python/celery", link_flapping: "reference/problems", "run one job on one machine": "locks",
+    "retrying tasks": "queues",
   };
   for (const [query, path] of Object.entries(pages)) {
     await page.getByLabel("Search the manual").fill(query);
