@@ -1,6 +1,6 @@
 // One field of a dialog.
 
-import { h } from "./dom.js";
+import { h, render } from "./dom.js";
 
 /** @import {Content} from "./dom.js" */
 /**
@@ -18,6 +18,10 @@ import { h } from "./dom.js";
 
 // After each key, a browser lays out the whole text of a box again. A long text is therefore edited in several boxes.
 const PART_LENGTH = 32_768;
+const KEY_A = 65; // Unlike `key` and `code`, `keyCode` is the same in every keyboard layout.
+
+/** @type {(box: Element) => number} */
+const indexOf = (box) => [...(box.parentElement?.children ?? [])].indexOf(box);
 
 /**
  * Splits after a line break if there is one, and never within a character.
@@ -40,10 +44,11 @@ export function editor({ name, label, hint, choices, multiline, file, required, 
   /** @type {any} */
   let current = file ? undefined : value;
   let parts = split(multiline ? value.replaceAll("\r\n", "\n") : "");
+  const joined = () => parts.map(({ text }) => text).join("");
 
   function readPart(/** @type {HTMLInputElement} */ control) {
     const { parentElement, selectionEnd } = control;
-    let index = [...(parentElement?.children ?? [])].indexOf(control);
+    let index = indexOf(control);
     const pieces = split(control.value);
     if (pieces.length === 1) return void (parts[index].text = control.value);
     // A paste has made the part too long. The caret moves to the same place in the new boxes, once they are drawn.
@@ -57,6 +62,15 @@ export function editor({ name, label, hint, choices, multiline, file, required, 
     });
   }
 
+  /** Select All must reach the whole text, so it first joins the boxes. The next change splits them again. */
+  function joinToSelectAll(/** @type {KeyboardEvent} */ { target, ctrlKey, metaKey, altKey, keyCode }) {
+    if (!(ctrlKey || metaKey) || altKey || keyCode !== KEY_A) return;
+    const box = /** @type {HTMLTextAreaElement} */ (target);
+    parts = [{ text: joined(), id: parts[indexOf(box)].id }];
+    box.value = parts[0].text;
+    render(/** @type {Element} */ (box.closest(".field")), draw(false).children);
+  }
+
   function draw(/** @type {boolean | undefined} */ disabled) {
     const common = { name, id, required, disabled, "aria-describedby": hint && `hint-${name}`, spellcheck: "false" };
     const isSplit = parts.length > 1;
@@ -65,14 +79,14 @@ export function editor({ name, label, hint, choices, multiline, file, required, 
     const control = choices
       ? h("select", common, choices.map((choice) => h("option", { value: choice, selected: choice === value }, choice)))
       : multiline
-        ? h("div.parts", {}, parts.map(box))
+        ? h("div.parts", { onkeydown: isSplit && joinToSelectAll }, parts.map(box))
         : h("input", file ? { ...common, type: "file" } : { ...common, value, autocomplete: "off" });
     const remark = isSplit && h("small", { key: "parts" }, `This long text is shown in ${parts.length} boxes, which are joined without a separator.`);
     return h("div.field", {}, h("label", { for: id }, label), control, remark, hint ? h("small", { id: `hint-${name}` }, hint) : null);
   }
 
   return {
-    value: () => (multiline ? parts.map(({ text }) => text).join("") : current),
+    value: () => (multiline ? joined() : current),
     read: (control) => (multiline ? readPart(control) : (current = file ? control.files?.[0] : control.value)),
     draw,
   };

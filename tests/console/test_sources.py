@@ -13,7 +13,7 @@ CONSOLE = TOP / "api" / "console"
 SCRIPTS = {"deploy/manual/manual.js": ["--lib", "es2023,dom,dom.iterable"],
            "api/clients/typescript/build.mjs": ["--lib", "es2023", "--types", "node"]}
 STRICT = "--allowJs --checkJs --strict --noEmit --skipLibCheck --target es2023 --module es2022".split()
-SIZE_LIMIT = 241_500
+SIZE_LIMIT = 247_000
 
 # These are the versions that check the TypeScript library, so both share one installation.
 COMPILER = "@types/node@20.19.25", "typescript@7.1.2"
