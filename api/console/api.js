@@ -132,14 +132,25 @@ function unreachable(error) {
   throw new Problem(0, "unreachable", `The node did not respond (${error instanceof Error ? error.message : error}).`);
 }
 
+/** @type {() => never} */
+function unreadable() {
+  throw new Problem(0, "unreadable_file", "The file could not be read. If it has changed or moved, choose it again.");
+}
+
 /** @type {(response: Response) => Promise<Problem>} */
 async function problemOf(response) {
   const body = await response.json().catch(() => null);
   const refused = body?.code === "txn_refused" && body.refused[0];
-  if (refused) return new Problem(response.status, refused.code, `The step ${refused.op} failed.`);
-  if (body?.code) return new Problem(response.status, body.code, body.detail ?? body.title);
+  if (refused) return new Problem(response.status, refused.code, refused.detail ?? `The step ${refused.op} failed.`);
+  // The user has filled in a form, and does not know the steps of its transaction.
+  if (body?.code) return new Problem(response.status, body.code, String(body.detail ?? body.title).replace(/^(if|then|else)\[\d+\]\./, ""));
   // Only a proxy responds without a problem document.
   return new Problem(response.status, response.status >= 500 ? "unreachable" : "error", `The response was HTTP ${response.status}.`);
+}
+
+/** @type {(path: string) => void} */
+export function checkPath(path) {
+  if (DOT_SEGMENT.test(path)) throw new Problem(0, "unsupported_name", 'A browser cannot address an object named "." or "..". Use curl --path-as-is.');
 }
 
 /**
@@ -147,16 +158,16 @@ async function problemOf(response) {
  * @type {(call: Call, accept: string, abort: AbortSignal) => Promise<Response>}
  */
 export async function open(call, accept, abort) {
-  if (DOT_SEGMENT.test(call.path)) {
-    throw new Problem(0, "unsupported_name", 'A browser cannot address an object named "." or "..". Use curl --path-as-is.');
-  }
+  checkPath(call.path);
   const headers = new Headers({ Accept: accept });
   // A browser sends each character of a header as one byte, so the text is converted to its UTF-8 bytes first.
   for (const [name, value] of headersOf(call)) headers.set(name, String.fromCharCode(...bytesOf(value)));
   if (identity.token) headers.set("Authorization", `Bearer ${identity.token}`);
   if (call.idempotencyKey) headers.set("Idempotency-Key", call.idempotencyKey);
   const signal = AbortSignal.any([abort, identity.requests.signal]);
-  const options = { method: call.method, body: call.body, headers, signal, cache: /** @type {const} */ ("no-store") };
+  // fetch() would report a file that has changed since it was chosen as a failure of the network.
+  const body = call.body instanceof Blob ? await call.body.arrayBuffer().catch(unreadable) : call.body;
+  const options = { method: call.method, body, headers, signal, cache: /** @type {const} */ ("no-store") };
   const response = await fetch(BASE + withQuery(call.path, call.query), options).catch(unreachable);
   if (response.headers.has("Coord-Node")) {
     const skew = Date.parse(response.headers.get("Date") ?? "") - Date.now();

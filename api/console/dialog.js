@@ -1,6 +1,6 @@
 // Buttons that change something, and the dialog that confirms each change.
 
-import { Problem, asProblem, bytesOf, curl, hex, parse, send } from "./api.js";
+import { Problem, asProblem, at, bytesOf, checkPath, curl, hex, parse, send } from "./api.js";
 import { h, render, visible } from "./dom.js";
 import { editor } from "./field.js";
 import { code } from "./format.js";
@@ -37,6 +37,7 @@ const GUARDED = "A guard protects a key, and the console does not write with the
 
 // No error claims that nothing was done. Only the dialog knows whether an earlier attempt may have been applied.
 const changed = () => new Problem(0, "changed", "This has changed since it was shown.");
+const exists = () => new Problem(0, "exists", "An object with this name already exists.");
 
 /** @type {(error: Problem) => boolean} */
 const leavesOutcomeUnknown = ({ status, code }) => [500, 504].includes(status) || ["unreachable", "duplicate_in_flight"].includes(code);
@@ -145,7 +146,12 @@ function show(label, destructive, dialog) {
   element.showModal();
 }
 
-export const closeDialog = () => document.querySelector("dialog")?.close();
+/** The close event comes only with the next frame, and the dialog's text must not outlast its page or identity. */
+export function closeDialog() {
+  const element = document.querySelector("dialog");
+  element?.close();
+  element?.remove();
+}
 
 /** @type {(destructive: boolean) => (label: string, missing: Obstacle, dialog: () => Dialog | Promise<Dialog>) => Content} */
 const button = (destructive) => (label, missing, dialog) => {
@@ -188,24 +194,39 @@ export function ifUnchanged(path, shown, select) {
 }
 
 /**
- * A `perform` function for a PUT that would also replace an object, and has no parameter to prevent that.
- * @type {(call: Call) => Promise<Json>}
- */
-export async function ifAbsent(call) {
-  try {
-    await send({ path: call.path });
-  } catch (error) {
-    if (!asProblem(error).code.endsWith("_not_found")) throw error;
-    return (await send(call)).data;
-  }
-  throw new Problem(0, "exists", "An object with this name already exists. Choose another name, or edit that object.");
-}
-
-/**
  * Returns a transaction. It makes an operation atomic with a check, which is either a condition or a write that changes nothing.
- * @type {(steps: {if?: Json[], then: Json[]}) => Call}
+ * @type {(steps: {if?: Json[], then?: Json[], else?: Json[]}) => Call}
  */
 export const transaction = (steps) => ({ path: "txn", body: JSON.stringify(steps) });
+
+/**
+ * The part of a dialog that creates a `noun` with `settings`, unless it exists. A PUT alone would replace it.
+ * `field` is the parameter that holds the name.
+ * @type {(noun: string, field: string, settings: (values: Values) => Json) => Pick<Dialog, "call" | "perform">}
+ */
+export const creation = (noun, field, settings) => ({
+  call(values) {
+    checkPath(at`${values.name}`);
+    return transaction({ if: [{ op: `${noun}.get`, [field]: values.name }], else: [{ op: `${noun}.put`, [field]: values.name, ...settings(values) }] });
+  },
+  async perform(call) {
+    const { data } = await send(call);
+    if (data.succeeded) throw exists();
+    return data.results[0].result;
+  },
+});
+
+/**
+ * Like creation(), for a small primitive. Reading one never fails, so no condition can check atomically that it is absent.
+ * @type {(kind: string, settings: (values: Values) => Json) => Pick<Dialog, "call" | "perform">}
+ */
+export const checkedCreation = (kind, settings) => ({
+  call: (values) => ({ method: "PUT", path: at`${kind}/${values.name}`, body: JSON.stringify(settings(values)) }),
+  async perform(call) {
+    if ((await send({ path: call.path })).data.revision) throw exists();
+    return (await send(call)).data;
+  },
+});
 
 /**
  * Parses the JSON that a user has typed.

@@ -1,7 +1,7 @@
 // The forms that create, edit and delete an object that has settings, such as a queue or a schedule.
 
 import { Problem, at, send } from "./api.js";
-import { action, destructiveAction, ifAbsent, typedJson } from "./dialog.js";
+import { action, checkedCreation, creation, destructiveAction, typedJson } from "./dialog.js";
 import { h } from "./dom.js";
 import { exactDuration, name as link } from "./format.js";
 import { identity } from "./identity.js";
@@ -20,6 +20,8 @@ import { hrefOfObject } from "./route.js";
 /** The parameters whose name is not the response field's name without its unit. @type {{[field: string]: string}} */
 const PARAMETERS = { eject_ms: "eject_for", eject_max_ms: "eject_for_max" };
 const JSON_FIELDS = ["payload", "paths"];
+/** The kind of each, and the operation and right that create one. @type {{[noun: string]: string[]}} */
+const SMALL_PRIMITIVES = { counter: ["counters", "set", "use"], latch: ["latches", "set", "use"], breaker: ["breakers", "put", "manage"] };
 
 /**
  * Returns the parameters of an operation. The specification is large, so it is loaded on first use. The form works without it.
@@ -56,8 +58,8 @@ async function fieldsOf(operation, settings) {
   });
 }
 
-/** @type {(fields: Json[], values: import("./dialog.js").Values) => string} */
-const bodyOf = (fields, values) => JSON.stringify(Object.fromEntries(fields.map(({ name, current }) => [name, fromText(name, values[name], current)])));
+/** @type {(fields: Json[], values: import("./dialog.js").Values) => Json} */
+const parsed = (fields, values) => Object.fromEntries(fields.map(({ name, current }) => [name, fromText(name, values[name], current)]));
 
 /**
  * A button that edits `settings`, which are fields of a response. A PATCH sends only the changed settings, and a PUT sends all of them.
@@ -75,7 +77,7 @@ export const editSettings = ({ operation, kind, name, revision, path = at`${kind
       call(values) {
         const changes = fields.filter((field) => values[field.name] !== field.value);
         if (!changes.length) throw new Problem(0, "unchanged", "No setting has been changed yet.");
-        return { method: isPut ? "PUT" : "PATCH", path, query: { if_match: revision }, body: bodyOf(isPut ? fields : changes, values) };
+        return { method: isPut ? "PUT" : "PATCH", path, query: { if_match: revision }, body: JSON.stringify(parsed(isPut ? fields : changes, values)) };
       },
     };
   });
@@ -84,19 +86,21 @@ export const editSettings = ({ operation, kind, name, revision, path = at`${kind
  * A button that creates a `noun`, such as "queue". `settings` are the most important ones, with their initial values.
  * @type {(noun: string, settings: Json, requirement?: Requirement) => Content}
  */
-export const createObject = (noun, settings, { obstacle = false, condition } = {}) =>
-  action(`New ${noun}`, lacksEverywhere("manage", `/${noun}s/`) || lacksEverywhere("read", `/${noun}s/`) || obstacle, async () => {
-    const fields = await fieldsOf(`${noun}.put`, settings);
+export function createObject(noun, settings, { obstacle = false, condition } = {}) {
+  const [kind, verb, right] = SMALL_PRIMITIVES[noun] ?? [`${noun}s`, "put", "manage"];
+  return action(`New ${noun}`, lacksEverywhere(right, `/${kind}/`) || lacksEverywhere("read", `/${kind}/`) || obstacle, async () => {
+    const [fields, field] = [await fieldsOf(`${noun}.${verb}`, settings), ["queue", "group", "schedule"].includes(noun) ? noun : "name"];
+    const given = (/** @type {import("./dialog.js").Values} */ values) => parsed(fields.filter(({ name }) => values[name]), values);
     return {
       title: `Create a ${noun}`,
       text: `If a ${noun} with this name exists, nothing happens.`,
       condition,
       fields: [{ name: "name", label: "Name", required: true }, ...fields],
-      call: (values) => ({ method: "PUT", path: at`${noun}s/${values.name}`, body: bodyOf(fields.filter(({ name }) => values[name]), values) }),
-      perform: ifAbsent,
-      result: (data) => h("p", {}, `The ${noun} `, link(data[noun] ?? data.name, hrefOfObject(`/${noun}s/${data[noun] ?? data.name}`)), " has been created."),
+      ...(noun in SMALL_PRIMITIVES ? checkedCreation(kind, given) : creation(noun, field, given)),
+      result: (data) => h("p", {}, `The ${noun} `, link(data[field], hrefOfObject(`/${kind}/${data[field]}`)), " has been created."),
     };
   });
+}
 
 /**
  * A button that deletes the object with the path /KIND/NAME. `isInUse` means that the deletion also ends the work of its clients.

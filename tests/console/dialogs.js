@@ -8,8 +8,11 @@ export async function backClosesADialog(t) {
   await t.visit(page, "keys?key=app%2Fconfig");
   await click(page, "Delete");
   await see(page, "dialog", "app/config");
-  await page.goBack();
-  await page.locator("dialog").waitFor({ state: "detached" });
+  const left = await page.evaluate(() => new Promise((resolve) => {
+    addEventListener("hashchange", () => resolve(document.querySelectorAll("dialog").length), { once: true });
+    history.back();
+  }));
+  assert.equal(left, 0);
 }
 
 export async function aLargeValueIsEditedInSmallBoxes(t) {
@@ -32,4 +35,18 @@ export async function aLargeValueIsEditedInSmallBoxes(t) {
   await page.locator("dialog").waitFor({ state: "detached" });
   assert.ok((await t.api("GET", "kv/large")).value === `${pasted}typed${value}end`);
   await t.api("DELETE", "kv/large");
+}
+
+export async function selectingAllReplacesTheWholeOfALargeValue(t) {
+  await t.api("PUT", "kv/replaced", "an old line\n".repeat(8000));
+  const page = await t.open("keys?key=replaced");
+  await click(page, "Edit");
+  await page.locator("textarea").nth(1).press("Control+a");
+  const pasted = "word ".repeat(14_000);
+  await page.keyboard.insertText(pasted);
+  await page.keyboard.type("end");
+  await submit(page);
+  await page.locator("dialog").waitFor({ state: "detached" });
+  assert.ok((await t.api("GET", "kv/replaced")).value === `${pasted}end`);
+  await t.api("DELETE", "kv/replaced");
 }

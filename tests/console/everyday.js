@@ -98,6 +98,47 @@ export async function objectsAreCreatedCheckedAndDeleted(t) {
   await checkAudited(t, "/counters/daily", "counter.delete", "remove daily");
 }
 
+export async function smallPrimitivesAreCreatedButNotReplaced(t) {
+  const page = await t.open();
+  for (const [kind, noun, field] of [["counters", "counter", "value"], ["latches", "latch", "count"], ["breakers", "breaker", "percent"]]) {
+    await t.visit(page, `more/${kind}`);
+    await act(page, `New ${noun}`, { Name: "fresh", [field]: "7" });
+    await click(page, `New ${noun}`);
+    await submit(page, { Name: "fresh", [field]: "8" });
+    await see(page, "dialog .problem", "already exists");
+    assert.equal((await t.api("GET", `${kind}/fresh`))[field], 7);
+  }
+  await t.api("POST", "limits/fresh/take?rate=1&per=1d");
+  await t.visit(page, "more/limits/fresh");
+  await act(page, "Refill");
+  await t.api("POST", "limits/fresh/take?rate=1&per=1d");
+}
+
+export async function membersZnodesAndSessionsAreRemoved(t) {
+  await t.api("PUT", "groups/leaving/members/m?ttl=1h");
+  await t.api("POST", "groups/leaving/members/m/fail");
+  const page = await t.open("groups/leaving");
+  await t.screenshot(page, "remove-member");
+  await act(page, "Remove", { Reason: "scrapped" });
+  await see(page, `${panel("Members")} tr`, "left");
+  await checkAudited(t, "/groups/leaving", "group.leave", "scrapped");
+  await t.api("DELETE", "groups/leaving");
+
+  const { base } = await t.stage("start");
+  await t.stage("hold_znode", "/solr", "leader", "host-7");
+  const zoo = await t.newTab("znodes/tree/solr", { base, token: null });
+  await click(zoo, "Delete");
+  await t.screenshot(zoo, "delete-znode");
+  await submit(zoo, confirm("/solr"));
+  await see(zoo, "dialog .result", "Deleted 2 znodes");
+  await t.visit(zoo, "znodes/sessions");
+  await t.screenshot(zoo, "end-session");
+  await act(zoo, "End", { Reason: "frozen" });
+  await see(zoo, panel("Sessions"), "No session is open");
+  await t.visit(zoo, "events?kind=action");
+  await see(zoo, "tr", "znode.end_session", "frozen");
+}
+
 export async function aWaitForAFormerHolderIsShownAndCanBeEnded(t) {
   await acquire(t, "daily", "first");
   for (const owner of ["second", "third"]) await addWaiter(t, "locks", "daily", owner);

@@ -1,8 +1,13 @@
 // Every message is true. The console tells "nothing" from "you may not see it", and "failed" from "the outcome is unknown".
 
 import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { addDeadTask } from "./data.js";
 import { click, loseResponse, onNextWrite, panel, see, submit } from "./steps.js";
+
+const VALUE_MAX = 1_572_864;
 
 export async function creatingAKeyThatExistsBlamesNoOtherClient(t) {
   const page = await t.open("keys");
@@ -28,6 +33,47 @@ export async function aRetryNeverDeniesWhatALostResponseHasDone(t) {
   await setTwice("latches", "count");
   await see(page, "dialog [role=alert]", "has changed", "may have been applied");
   assert.doesNotMatch(await page.locator("dialog [role=alert]").innerText(), /nothing/i);
+}
+
+export async function aRepeatedCreationDoesNotMistakeItsObjectForAnother(t) {
+  const page = await t.open("schedules");
+  await click(page, "New schedule");
+  for (const [fields, error] of [
+    [{ Name: "..", queue: "lost" }, "cannot address"],
+    [{ Name: "lost", every: "often" }, /^bad_field every /],
+    [{ every: "" }, "exactly one of cron and every"],
+  ]) {
+    await submit(page, fields);
+    await see(page, "dialog .problem", error);
+  }
+  await onNextWrite(page, loseResponse);
+  await submit(page, { cron: "0 0 1 1 *" });
+  await see(page, "dialog .problem", "unreachable");
+  await submit(page);
+  await see(page, "dialog .result", "has been created");
+  await t.api("DELETE", "schedules/lost");
+}
+
+export async function aFileThatCannotBeSentIsNoUnknownOutcome(t) {
+  const directory = await mkdtemp(join(tmpdir(), "console-"));
+  const file = join(directory, "value");
+  const page = await t.open("keys");
+  await click(page, "New key");
+  await writeFile(file, "gone");
+  await page.getByLabel("File").setInputFiles(file);
+  await see(page, "dialog pre", "@FILE");
+  await rm(directory, { recursive: true });
+  await submit(page, { Key: "upload" });
+  await see(page, "dialog .problem", "could not be read");
+  const choose = (size) => page.getByLabel("File").setInputFiles({ name: `${size}`, mimeType: "image/png", buffer: Buffer.alloc(size, 255) });
+  await choose(VALUE_MAX + 1);
+  await submit(page);
+  await see(page, "dialog .problem", "at most 1,572,864 bytes");
+  await choose(VALUE_MAX);
+  await submit(page);
+  await page.locator("dialog").waitFor({ state: "detached" });
+  assert.ok((await t.api("GET", "kv/upload")).value.base64 === Buffer.alloc(VALUE_MAX, 255).toString("base64"));
+  await t.api("DELETE", "kv/upload");
 }
 
 export async function whatATokenMayNotReadIsNotReportedAsAbsent(t) {

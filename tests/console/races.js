@@ -15,6 +15,35 @@ async function race(t, route, label, fields, change) {
   await see(page, "dialog", "nothing was done");
 }
 
+export async function creatingNeverReplacesWhatAnotherClientHasJustCreated(t) {
+  const page = await t.open();
+  for (const [route, label, path, theirs, fields] of [
+    ["schedules", "New schedule", "schedules/raced", { queue: "theirs", cron: "0 0 1 1 *" }, { queue: "mine", every: "1d" }],
+    ["access", "New policy", "auth/policies/raced", { rules: [{ path: "/kv/theirs", may: ["read"] }] }, {}],
+  ]) {
+    await t.visit(page, route);
+    await click(page, label);
+    await onNextWrite(page, (write) => t.api("PUT", path, theirs).then(() => write.continue()));
+    await submit(page, { Name: "raced", ...fields });
+    await see(page, "dialog .problem", "already exists");
+    assert.match(JSON.stringify(await t.api("GET", path)), /theirs/);
+    await t.api("DELETE", path);
+  }
+}
+
+export async function campaignARemovalFailsIfTheMemberHasRejoined(t) {
+  const join = () => t.api("PUT", "groups/rejoined/members/m?ttl=1h");
+  await join();
+  await t.api("POST", "groups/rejoined/members/m/fail");
+  const page = await t.open("groups/rejoined");
+  await click(page, "Remove");
+  await join();
+  await submit(page, { Reason });
+  await see(page, "dialog", "nothing was done");
+  assert.notEqual((await t.api("GET", "groups/rejoined/members/m")).state, "left");
+  await t.api("DELETE", "groups/rejoined?force=true&assume_dead=true");
+}
+
 export async function campaignADrainFailsIfTheMemberHasRejoined(t) {
   const join = () => t.api("PUT", "groups/raced/members/m?ttl=1h");
   await join();

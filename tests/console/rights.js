@@ -5,7 +5,7 @@ import { addDeadTask, addWaiter } from "./data.js";
 import { STOPPED, click, see, submit } from "./steps.js";
 
 const ALL = ["read", "use", "manage", "operate"];
-const KINDS = ["locks", "elections", "queues", "schedules", "groups", "counters", "latches", "once", "breakers", "auth/policies", "auth/tokens"];
+const KINDS = ["locks", "elections", "queues", "schedules", "groups", "counters", "latches", "once", "breakers", "limits", "auth/policies", "auth/tokens"];
 const everywhere = (...may) => [{ path: "*", may }];
 
 /** The rules of each kind of caller. The team has no right on objects named `other-...`, on leases or on guards. */
@@ -183,6 +183,14 @@ const SCENARIOS = {
   drainMember: after(join, (n) =>
     ({ route: `groups/${n}`, label: "Drain", call: ["POST", `groups/${n}/members/m/drain`], unknown: "only if the member joined with your identity" })),
   failMember: after(join, (n) => ({ route: `groups/${n}`, label: "Fail", call: ["POST", `groups/${n}/members/m/fail`], fields: { Reason } })),
+  async removeMember(t, n) {
+    await t.api(...join(n));
+    await t.api("POST", `groups/${n}/members/m/fail`);
+    return { route: `groups/${n}`, label: "Remove", call: ["DELETE", `groups/${n}/members/m?force=true`], fields: { Reason } };
+  },
+  newCounter: async (_t, n) => ({ route: "more/counters", label: "New counter", call: ["PUT", `counters/${n}?value=0`], fields: { Name: n } }),
+  newBreaker: async (_t, n) => ({ route: "more/breakers", label: "New breaker", call: ["PUT", `breakers/${n}`], fields: { Name: n } }),
+  refill: after((n) => ["POST", `limits/${n}/take?rate=1&per=1d`], (n) => ({ route: `more/limits/${n}`, label: "Refill", call: ["POST", `limits/${n}/reset`] })),
   deleteGroup: after((n) => ["PUT", `groups/${n}`], (n) => remove(`groups/${n}`, n)),
   deleteCounter: after((n) => ["PUT", `counters/${n}?value=1`], (n) => remove(`counters/${n}`, n, `more/counters/${n}`)),
   async endWait(t, n) {

@@ -1,7 +1,7 @@
 // The user's identity, and the policies and access tokens of the cluster.
 
 import { at } from "../api.js";
-import { action, destructiveAction, ifAbsent, ifUnchanged, typedJson } from "../dialog.js";
+import { action, creation, destructiveAction, ifUnchanged, typedJson } from "../dialog.js";
 import { h } from "../dom.js";
 import { badge, brief, code, name, now, text, time } from "../format.js";
 import { banner, empty, facts, filter, heading, loaded, panel, tabs } from "../layout.js";
@@ -94,9 +94,8 @@ const creators = () => [
   action("New policy", lacksEverywhere("manage", "/auth/policies/") || lacksEverywhere("read", "/auth/policies/"), () => ({
     title: "Create a policy",
     text: "If a policy with this name exists, nothing happens.",
-    fields: [{ name: "policy", label: "Name", required: true }, rulesField(EXAMPLE_RULES)],
-    call: ({ policy, rules }) => putPolicy(policy, rules),
-    perform: ifAbsent,
+    fields: [{ name: "name", label: "Name", required: true }, rulesField(EXAMPLE_RULES)],
+    ...creation("policy", "name", ({ rules }) => ({ rules: typedJson("The rules", rules) })),
   })),
   action("New token", lacksEverywhere("manage", "/auth/tokens/"), () => ({
     title: "Create an access token",

@@ -47,12 +47,11 @@ const hasDeparted = ({ state }) => ["failed", "left"].includes(state);
 function memberActions(group, member) {
   const { id, state, token, sticky } = member;
   const departed = hasDeparted(member);
-  if (departed && !sticky) return null;
   const [path, url, undo] = [`/groups/${group}/members/${id}`, at`groups/${group}/members/${id}`, sticky || state === "draining"];
   // Without `manage`, an identity can drain its own members. The API does not report which identity a member belongs to.
   const manages = may("manage", path);
   return [
-    action(undo ? "End drain" : "Drain", lacks(departed ? "manage" : "use", path), () => ({
+    (!departed || sticky) && action(undo ? "End drain" : "Drain", lacks(departed ? "manage" : "use", path), () => ({
       title: `${undo ? "End the drain of" : "Drain"} ${id} in ${group}`,
       text: undo ? "The member receives work again." : "The member stays in the group, but receives no new work and hands over its shards.",
       condition: !manages && `You lack manage on ${path}, so this succeeds only if the member joined with your identity.`,
@@ -62,6 +61,12 @@ function memberActions(group, member) {
       title: `Mark ${id} in ${group} as failed`,
       text: "Its shards and leadership move to other members. Do this only if its process has stopped. If it has joined again, nothing happens.",
       call: () => ({ path: `${url}/fail`, query: { token } }),
+    })),
+    state === "failed" && destructiveAction("Remove", lacks("manage", path), () => ({
+      title: `Remove ${id} from ${group}`,
+      text: "The member counts as having left instead of as failed. It can join again.",
+      call: () => ({ method: "DELETE", path: url, query: { force: true } }),
+      perform: ifUnchanged(url, member, (current) => [current.state, current.token]),
     })),
   ];
 }
@@ -79,7 +84,7 @@ function membersPanel(group) {
       ["Zone", 110, (member) => name(member.zone)],
       ["Address", 0, (member) => name(member.address)],
       ["Version", 84, (member) => name(member.version)],
-      ["Actions", 150, (member) => memberActions(group, member), "actions"],
+      ["Actions", 190, (member) => memberActions(group, member), "actions"],
     ], state || zone ? "No member matches the filters." : "The group has no members."),
   );
   return panel("Members", [tabs("state", state, STATES), rows], filter("zone", "Zone"));

@@ -18,12 +18,16 @@ import { leaseLink } from "./leases.js";
 /** @import {Obstacle} from "../rights.js" */
 
 const HEX_BYTES = 65_536;
+const VALUE_MAX = 1_572_864;
 const DELETE_LIMIT = 10_000;
 const TTL = { name: "ttl", label: "TTL", hint: "For example, 1h. Leave it empty for a permanent key." };
 const FILE = { name: "file", label: "File", file: true, hint: "Its bytes become the value unchanged, so use it for binary values." };
 
-/** The slice has no media type, which could change how the request is read. @type {(file?: File) => Blob} */
-const contentOf = (file) => file?.slice() ?? new Blob();
+/** @type {(file?: Blob) => Blob} */
+function contentOf(file = new Blob()) {
+  if (file.size > VALUE_MAX) throw new Problem(0, "too_large", `The file has ${number(file.size)} bytes, but a value can have at most ${number(VALUE_MAX)} bytes.`);
+  return file;
+}
 
 addEventListener("hashchange", () => {
   if (text(bytesFromRoute("key")) !== identity.revealed) identity.revealed = "";

@@ -6,13 +6,13 @@ import { NONE, badge, brief, count, duration, json, name, now, number, time } fr
 import { allFacts, empty, filter, heading, loaded, objectHeading, panel, tabLinks } from "../layout.js";
 import { lacks } from "../rights.js";
 import { href, route } from "../route.js";
-import { deleteObject, editSettings } from "../settings.js";
+import { createObject, deleteObject, editSettings } from "../settings.js";
 import { read } from "../store.js";
 import { paged, table } from "../table.js";
 
 /** @import {Call, Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
-/** @typedef {{label: string, example: Call, columns: import("../table.js").Column[], actions?: (item: Json) => Content}} Kind */
+/** @typedef {{label: string, example: Call, columns: import("../table.js").Column[], create?: [string, Json], actions?: (item: Json) => Content}} Kind */
 
 /** @type {(counter: Json, values: {[name: string]: string}) => Call} */
 const setCounter = ({ name, value }, typed) =>
@@ -57,6 +57,14 @@ const forget = (item) =>
     result: () => "The run has been forgotten.",
   }));
 
+/** @type {(limit: Json) => Content} */
+const refill = ({ name }) =>
+  action("Refill", lacks("use", `/limits/${name}`), () => ({
+    title: `Refill the rate limit ${name}`,
+    text: "Clients can take a whole burst again. Requests that are already waiting keep their times.",
+    call: () => ({ path: at`limits/${name}/reset` }),
+  }));
+
 /** @type {(breaker: Json) => Content} */
 function breakerActions(breaker) {
   const { window_ms, percent, requests, consecutive, open_for_ms, probes } = breaker;
@@ -81,6 +89,7 @@ const KINDS = {
       ["Failed", 110, (breaker) => count(breaker.failed, "bad"), "number"],
       ["Retry in", 110, (breaker) => duration(breaker.retry_after_ms || null), "number"],
     ],
+    create: ["breaker", { window_ms: null, percent: null, requests: null, open_for_ms: null }],
     actions: breakerActions,
   },
   limits: {
@@ -91,6 +100,7 @@ const KINDS = {
       ["Burst", 110, (limit) => number(limit.burst), "number"],
       ["Left", 110, (limit) => number(limit.left), "number"],
     ],
+    actions: refill,
   },
   once: {
     label: "Once",
@@ -107,6 +117,7 @@ const KINDS = {
     label: "Counters",
     example: { method: "POST", path: "counters/invoices/add" },
     columns: [["Value", 230, (counter) => number(counter.value), "number"], ["Expires", 130, (counter) => time(counter.expires)]],
+    create: ["counter", { value: 0, ttl_ms: null }],
     actions: setNumber("counters", "value", setCounter),
   },
   latches: {
@@ -117,6 +128,7 @@ const KINDS = {
       ["Count", 110, (latch) => number(latch.count), "number"],
       ["Expires", 130, (latch) => time(latch.expires)],
     ],
+    create: ["latch", { count: 1, ttl_ms: null }],
     actions: setNumber("latches", "count", setLatch),
   },
   barriers: {
@@ -155,7 +167,7 @@ function page(kind, itemName) {
 export function more(requested = "", itemName) {
   const kind = Object.hasOwn(KINDS, requested) ? requested : "breakers";
   if (itemName) return page(kind, itemName);
-  const { label, example, columns, actions } = KINDS[kind];
+  const { label, example, columns, create, actions } = KINDS[kind];
   const { prefix } = route().query;
   const rows = paged(kind, { prefix }, (data) =>
     table(data[kind], (item) => item.name, [
@@ -165,5 +177,5 @@ export function more(requested = "", itemName) {
     ], prefix ? "No name has this prefix." : empty("There are none yet. Create one:", example)),
   );
   const kinds = tabLinks("Primitives", Object.entries(KINDS).map(([each, { label }]) => [label, href(`more/${each}`), each === kind]));
-  return [heading("More primitives"), panel(label, [kinds, rows], filter("prefix", "Name prefix"))];
+  return [heading("More primitives", create ? createObject(...create) : null), panel(label, [kinds, rows], filter("prefix", "Name prefix"))];
 }

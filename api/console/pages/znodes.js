@@ -1,9 +1,10 @@
 // The tree of znodes, and the sessions of ZooKeeper clients.
 
 import { at } from "../api.js";
-import { NONE, code, count, duration, name, number, size, text, time } from "../format.js";
+import { destructiveAction } from "../dialog.js";
+import { NONE, code, count, duration, name, number, plural, size, text, time } from "../format.js";
 import { allFacts, each, facts, filter, heading, loaded, note, objectHeading, panel, tabLinks } from "../layout.js";
-import { may } from "../rights.js";
+import { lacks, may } from "../rights.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
 import { LEASE_WIDTH, paged, table } from "../table.js";
@@ -48,6 +49,25 @@ const details = ({ kind, ttl_ms, stat, data, acl }) => [
   ], "")),
 ];
 
+/** @type {(znode: Json) => Content} */
+const remove = ({ name, stat }) =>
+  destructiveAction("Delete", lacks("manage", `/znodes/${name}`), () => ({
+    title: `Delete the znode /${name}`,
+    text: `${stat.children ? "This also deletes all znodes below it." : "If it has gained a child, nothing happens."} This cannot be undone.`,
+    typed: `/${name}`,
+    call: () => ({ method: "DELETE", path: at`znodes/${name}`, query: { recursive: stat.children > 0 || null } }),
+    result: ({ deleted, more }) => `Deleted ${plural(deleted, "znode")}.${more ? " More remain, so delete it again." : ""}`,
+  }));
+
+/** @type {(row: Json) => Content} */
+const endSession = ({ session }) =>
+  destructiveAction("End", lacks("manage", "/znodes/*"), () => ({
+    title: `End the session ${session}`,
+    text: "Its ephemeral znodes are deleted, so its locks pass to other clients immediately. Do this only if its process has stopped.",
+    call: () => ({ method: "DELETE", path: at`zookeeper/sessions/${session}` }),
+    result: ({ ended }) => !ended && "The session had already ended.",
+  }));
+
 /** @type {(data: Json) => Content} */
 const sessions = (data) =>
   table(data.sessions, (row) => row.session, [
@@ -58,6 +78,7 @@ const sessions = (data) =>
     ["Opened", 130, (row) => time(row.created)],
     ["Expires in", 100, (row) => duration(row.expires_in_ms), "number"],
     ["Timeout", 90, (row) => duration(row.timeout_ms), "number"],
+    ["Actions", 80, endSession, "actions"],
   ], "No session is open.");
 
 /** @type {(data: Json) => Content} */
@@ -69,7 +90,9 @@ export function znodes(tab, znode) {
   if (znode) {
     /** @type {[string, string][]} */
     const parents = znode.split("/").slice(0, -1).map((part, index, parts) => [part, pageOf(parts.slice(0, index + 1).join("/"))]);
-    return [objectHeading([["Znodes", "znodes"], ...parents], `/${znode}`), loaded(read(at`znodes/${znode}`), details), children(`${znode}/`)];
+    const resource = read(at`znodes/${znode}`);
+    const tools = resource.data ? remove(resource.data) : null;
+    return [objectHeading([["Znodes", "znodes"], ...parents], `/${znode}`, tools), loaded(resource, details), children(`${znode}/`)];
   }
   const showsSessions = tab === "sessions";
   return [
