@@ -62,7 +62,7 @@ function memberActions(group, member) {
       text: "Its shards and leadership move to other members. Do this only if its process has stopped. If it has joined again, nothing happens.",
       call: () => ({ path: `${url}/fail`, query: { token } }),
     })),
-    state === "failed" && destructiveAction("Remove", lacks("manage", path), () => ({
+    state === "failed" && destructiveAction("Remove", lacks("manage", path) || lacks("use", path), () => ({
       title: `Remove ${id} from ${group}`,
       text: "The member counts as having left instead of as failed. It can join again.",
       call: () => ({ method: "DELETE", path: url, query: { force: true } }),
