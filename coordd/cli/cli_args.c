@@ -1,4 +1,5 @@
 #include "coordd/cli/cli_args.h"
+#include "coordd/cli/http/credentials.h"
 #include "coordd/cli/http/endpoints.h"
 #include "coordd/cli/help.h"
 #include "coordd/cli/http/pipes.h"
@@ -367,9 +368,23 @@ bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char *
     return false;
 }
 
+static bool has_key_option(const struct cli_args *args)
+{
+    return args->cluster.key && args->cluster.key != getenv("COORDD_KEY");
+}
+
 const char *cli_key_without_cert(const struct cli_args *args)
 {
-    return args->cluster.cert || args->cluster.key == getenv("COORDD_KEY") ? NULL : args->cluster.key;
+    return has_key_option(args) && !args->cluster.cert ? args->cluster.key : NULL;
+}
+
+bool cli_check_key(const struct cli_args *args, const char *instead)
+{
+    char error[1024];
+    if (!has_key_option(args) || credentials_open(&args->cluster, error, sizeof error)) return true;
+    cli_message(args, "%s", error);
+    cli_message(args, "--key is the private key of --cert; for any other key, use %s", instead);
+    return false;
 }
 
 const char *cli_option(const struct cli_args *args, const char *name)

@@ -68,6 +68,9 @@ bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char *
 const char *cli_option(const struct cli_args *args, const char *name); /* NULL if the option is absent */
 /* Returns --key if it was given without a client certificate, so that it cannot mean a private key. */
 const char *cli_key_without_cert(const struct cli_args *args);
+/* For a command whose API has a `key`. Without TLS, nothing would read a --key that was meant as that one. Prints an
+ * error that recommends `instead`, and returns false, if --key is not the private key of the certificate. */
+bool cli_check_key(const struct cli_args *args, const char *instead);
 /* Reads an option as a duration in milliseconds. Prints an error and returns false if it is invalid. */
 bool cli_duration(const struct cli_args *args, const char *name, uint64_t default_ms, uint64_t *ms);
 /* Reads an option as a positive number, or as 0 if it is absent. Prints an error and returns false if it

@@ -98,6 +98,10 @@ def test_tasks_follows_one_customer(node: Node, client: Start) -> None:
     assert ids("--enqueued-after", future) == ids("--enqueued-before", past) == []
     for options in ["--group="], ["--key="], ["--dedup-key="], ["--key=k1", "--dedup-key=k2"]:
         assert ended(client("tasks", "q", *options))[:2] == (2, ""), "a mistake must not select every customer"
+    for command in ["tasks", "q"], ["queue", "list_tasks", "q"], ["enqueue", "q", "x"]:
+        code, out, error = ended(client(*command, "--key", "k1", environment={"COORDD_CERT": "client.pem"}))
+        assert (code, out) == (2, "") and "for any other key" in error, "without TLS, nothing else reads --key"
+    assert ended(client("queue", "list_tasks", "q", "--key", "k1"))[:2] == (2, "")
     table = output(client, "tasks", "q", "--key", "k1")
     assert output(client, "queue", "list_tasks", "q", "key=k1") == table
     shown = dict(zip(*map(str.split, table), strict=True))

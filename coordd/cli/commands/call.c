@@ -421,7 +421,8 @@ static int call_operation(const struct operation *operation, int argc, char **ar
     usage.name = target_text(&name);
     usage.operands = target_text(&operands);
     usage.text = target_text(&text);
-    if (cli_read(&args, &usage, argc, argv, &code)) {
+    if (cli_read(&args, &usage, argc, argv, &code) &&
+        (!record_field(operation->args, SLICE("key")) || cli_check_key(&args, "key=KEY"))) {
         struct call call = {.operation = operation, .args = &args};
         struct client *client = cli_client(&args);
         code = client ? send_call(client, &call) : EXIT_NO_RESPONSE;

@@ -49,9 +49,6 @@ static bool reads_input(const struct cli_args *args)
 
 static const char *option_conflict(const struct cli_args *args)
 {
-    /* The API calls the deduplication key `key`. Ignoring that guess would create duplicates. */
-    if (cli_key_without_cert(args))
-        return "--key is the private key of --cert; for a deduplication key, use --dedup-key";
     if (!cli_option(args, "lines")) return NULL;
     if (!reads_input(args)) return "--lines reads standard input; remove PAYLOAD, or write < before a file";
     if (cli_option(args, "wait")) return "--wait waits for one task, so it cannot be combined with --lines";
@@ -70,7 +67,7 @@ static bool check_options(const struct cli_args *args)
     }
     const char *conflict = option_conflict(args);
     if (conflict) cli_message(args, "%s", conflict);
-    return !conflict;
+    return !conflict && cli_check_key(args, "--dedup-key");
 }
 
 /* Empty input is usually the output of a command that failed. */

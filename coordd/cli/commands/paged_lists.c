@@ -101,7 +101,7 @@ static bool add_task_filters(struct cli_args *args, struct buffer *target)
         return false;
     }
     if (key) target_add(target, "&key=%s", key);
-    return true;
+    return cli_check_key(args, "--dedup-key");
 }
 
 static bool build_target(const struct paged_list *list, struct cli_args *args, struct buffer *target)
