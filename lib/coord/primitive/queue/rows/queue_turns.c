@@ -101,11 +101,16 @@ enum group_order turns_order(const struct queue *queue)
     return queue->row.oldest_by_default ? GROUP_ORDER_OLDEST : GROUP_ORDER_TURNS;
 }
 
+/* Lanes let groups take turns, unless one group has a higher limit than the others, or none. */
+static bool lanes_give_turns(const struct queue *queue)
+{
+    return (queue->config.group_concurrency || queue->config.group_rate) &&
+           queue->row.set_groups == queue->row.paused_groups;
+}
+
 void turns_add(struct queue *queue, const struct task *task)
 {
-    if (queue->config.group_concurrency || queue->config.group_rate ||
-        !rule_holds(queue->apply, RULE_UNLIMITED_GROUP_TURNS))
-        return;
+    if (lanes_give_turns(queue) || !rule_holds(queue->apply, RULE_UNLIMITED_GROUP_TURNS)) return;
     struct rows *rows = queue->apply->rows;
     struct group_line line = {task->queue, task->group, task->priority};
     struct key key;

@@ -1,5 +1,5 @@
 /* Round-robin among task groups that have no limit, and therefore no lane. A lane would hold back urgent tasks
- * behind the others of their group.
+ * behind the others of their group. While a group has limits of its own, the other groups of its queue take part too.
  *
  * All of their ready tasks are in KEY_READY, which selects the priority to dispatch. The group that has waited
  * longest at that priority then supplies the task. Tasks that became ready before level 7 keep their order.
