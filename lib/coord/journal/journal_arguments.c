@@ -115,6 +115,18 @@ static bool is_recorded(const struct writer *writer, const struct field *field)
     return field->type != FIELD_OPERATIONS && field->type != FIELD_RESULTS && field->type != FIELD_LEASES;
 }
 
+/* Whether a patch has reset a number that has no default of its own (FIELD_DEFAULTED), so that 0 would be wrong. */
+static bool is_reset(const struct record *record, const struct field *field, const void *data)
+{
+    const struct slice prefix = SLICE("default_");
+    if (!(field->flags & FIELD_DEFAULTED) || field->type != FIELD_UINT || field->initial) return false;
+    for (const struct field *marker = record->fields; marker < record->fields + record->field_count; marker++)
+        if (slice_starts_with(slice_text(marker->name), prefix) &&
+            !strcmp(marker->name + prefix.size, field->name))
+            return bool_at(marker, data);
+    return false;
+}
+
 /* A patch lists the fields that the client gave. Any other record lists the fields that have a value. */
 static void write_record(struct writer *writer, const struct record *record, const void *data)
 {
@@ -125,7 +137,10 @@ static void write_record(struct writer *writer, const struct record *record, con
         if (!is_recorded(writer, field)) continue;
         if (changes ? !(number_at(changes, data) >> field->number & 1) : is_empty(field, data)) continue;
         json_key(&writer->json, field->name);
-        write_value(writer, field, data);
+        if (changes && is_reset(record, field, data))
+            json_write_null(&writer->json);
+        else
+            write_value(writer, field, data);
     }
     json_close(&writer->json, '}');
 }
