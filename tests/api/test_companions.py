@@ -17,8 +17,6 @@ def rejected(response: Any) -> str:
 @pytest.mark.parametrize("kind, base, setting, default, companion", [
     ("schedules", HOURLY, BERLIN, "UTC", {"every": None, "cron": "@daily"}),
     ("schedules", HOURLY, {"misfire_max": 5}, 100, {"misfire": "all"}),
-    ("queues", {}, {"rate_burst": 5}, 1, {"key_rate": 1}),
-    ("queues", {}, {"rate_per": "1m"}, "1s", {"rate": 1}),
     ("queues", {}, {"group_order": "oldest"}, "turns", {"group_concurrency": 0}),
     ("groups", {}, {"phi": 60}, 80, {"detector": "phi"}),
     ("groups", {}, {"eject_max": 50}, 30, {"eject": 50}),
@@ -33,8 +31,7 @@ def test_a_setting_needs_its_companion(client: Any, name: str, kind: str, base: 
     assert client.request("PATCH", path, companion)[0] == client.request("PATCH", path, setting)[0] == 200
 
 
-@pytest.mark.parametrize("kind, settings, off", [
-    ("queues", {"rate": 5, "rate_burst": 5}, "rate"), ("groups", {"guard_min": 5}, "guard")])
+@pytest.mark.parametrize("kind, settings, off", [("groups", {"guard_min": 5}, "guard")])
 def test_a_limit_can_be_turned_off_and_its_options_declared_unchanged(
         client: Any, name: str, kind: str, settings: dict, off: str) -> None:
     path, option = f"/v1/{kind}/{name}", list(settings)[-1]
@@ -72,7 +69,7 @@ def test_a_schedule_that_has_ended_can_be_declared(client: Any, name: str) -> No
 @pytest.mark.parametrize("operation, field", [
     ({"op": "queue.redrive", "queue": "q", "id": "1", "group": "g"}, "group"),
     ({"op": "queue.cancel", "queue": "q", "id": "1", "if_unclaimed": True, "grace": "1m"}, "grace"),
-    ({"op": "queue.put", "queue": "new", "rate_burst": 5}, "rate_burst"),
+    ({"op": "queue.put", "queue": "new", "group_order": "oldest"}, "group_order"),
     ({"op": "group.leave", "group": "g", "id": "m", "force": True, "token": 1}, "token"),
     ({"op": "group.broadcast", "group": "g", "name": "n", "count": 1, "percent": 50}, "percent")])
 def test_a_nested_option_needs_its_companion(client: Any, operation: dict, field: str) -> None:

@@ -90,6 +90,13 @@ def test_null_restores_a_limit_and_a_watch_reports_it(node: Node, client: Client
     assert call(client, "GET", f"{q}/groups")["groups"] == []
 
 
+def test_one_group_can_have_a_slow_rate_in_a_queue_without_rates(client: Client, q: str) -> None:
+    call(client, "PUT", q, {"rate_per": "1d", "rate_burst": 2, "group_concurrency": 0})
+    call(client, "PATCH", f"{q}/groups/a", {"rate": 1})
+    call(client, "POST", f"{q}/tasks", [{"payload": 1, "group": group} for group in "aaabbb"])
+    assert sorted(task["group"] for task in call(client, "POST", f"{q}/claim?max=9")["tasks"]) == list("aabbb")
+
+
 @pytest.mark.parametrize(("method", "path", "body"), [
     ("POST", "/cancel", {}), ("POST", "/cancel", {"group": ""}), ("POST", "/cancel", {"group": None}),
     ("POST", "/cancel?group=", None), ("POST", "/cancel", {"group": "a", "cursor": "x"}),
@@ -139,3 +146,6 @@ def test_permissions_and_the_audit_trail(own_node: Callable[..., Node], tmp_path
     actions = ask(admin, "GET", "/v1/events?kind=action&limit=1000")[2]["events"]
     (patch,) = [each for each in actions if each["operation"] == "queue.patch_group"]
     assert (patch["by"], patch["path"], patch["arguments"]["group"]) == ("manage", "/queues/q", "a")
+    ask(admin, "PATCH", "/v1/queues/q/groups/a", {"concurrency": 0, "rate": None})
+    (patch,) = ask(admin, "GET", "/v1/events?kind=action&limit=1")[2]["events"]
+    assert (patch["arguments"]["concurrency"], patch["arguments"]["rate"]) == (0, None)

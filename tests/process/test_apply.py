@@ -104,15 +104,15 @@ def test_an_export_reproduces_the_settings(site: Site, tmp_path: Path) -> None:
 
 
 def test_an_export_omits_what_an_empty_cluster_would_reject(site: Site, tmp_path: Path) -> None:
-    site.call("PUT", "queues/q", {"rate": 5, "rate_burst": 5, "max_attempts": 7})
-    site.call("PATCH", "queues/q", {"rate": 0})
+    site.call("PUT", "queues/q", {"group_concurrency": 0, "group_order": "oldest", "max_attempts": 7})
+    site.call("PATCH", "queues/q", {"group_concurrency": 1})
     site.call("PUT", "schedules/ended", {"queue": "q", "every": "1s"})
     end = datetime.fromisoformat(site.call("GET", "schedules/ended")["next"]) + timedelta(seconds=1)
     site.call("PATCH", "schedules/ended", {"end": end.isoformat()})
     until(lambda: not site.call("GET", "schedules/ended")["next"] and datetime.now(end.tzinfo) > end, "the schedule has ended")
     code, exported, messages = site.run("export", "--settings")
     assert code == 0 and json.loads(exported)["queues"] == {"q": {"max_attempts": 7}}
-    assert "omits rate_burst of the queue q" in messages and "omits the schedule ended" in messages
+    assert "omits group_order of the queue q" in messages and "omits the schedule ended" in messages
     other = Site(tmp_path / "other")
     with other.node:
         other.apply(exported)

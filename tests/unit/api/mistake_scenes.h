@@ -95,6 +95,9 @@ static const struct scene scenes[] = {
     {"queue.put queue.patch", "queue.put 'queue':'x';", "",
      TASK("'group':'g'") TASK("'group':'g'") CLAIM FINISH("fail") CLAIM_ALL "+2s;" CLAIM FINISH("complete")
          CLAIM_ALL},
+    {"queue.put queue.patch", "queue.put 'queue':'x';", "",
+     "queue.patch_group 'queue':'x','group':'g','rate':1,'concurrency':0;" TASK("'group':'g'")
+         TASK("'group':'g'") CLAIM_ALL "+2s;" CLAIM_ALL},
     {"queue.enqueue queue.enqueue_many", TASK("'payload':1") TASK("'priority':7"), "", CLAIM_ALL},
     {"queue.delete queue.claim queue.claim_any", "queue.put 'queue':'x','retain_max':5;", "", "+5s"},
     {"queue.get", "queue.put 'queue':'x','retain_max':5;", "", ""},
@@ -121,6 +124,9 @@ static const struct scene scenes[] = {
      "'schedule':'x','queue':'x','every':'1h';",
      "'payload':1", RUNS},
     {"group.put group.patch group.delete", "group.put 'group':'x';", "", GROUP_AFTER},
+    {"group.put group.patch", "group.put 'group':'x';", "",
+     "group.patch 'group':'x','shards':8;group.join 'group':'x','id':'a','ttl':'1h';+1m;group.join "
+     "'group':'x','id':'b','ttl':'1h';+1s;group.shards 'group':'x';+5m;group.shards 'group':'x'"},
     {"group.leave group.drain", MEMBERS, "'token':$token", GROUP_AFTER},
     {"group.broadcast_get group.broadcast_ack group.broadcasts",
      MEMBERS "group.broadcast 'group':'x','name':'x';", "'number':$number",
