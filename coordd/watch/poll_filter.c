@@ -106,6 +106,12 @@ void poll_add_queue_scope(struct call *call, struct watch_request *request)
     watch_scope_add(request, &call->arena, "/queues/", args->queue, false);
 }
 
+bool poll_awaits_indexing(const struct answer *answer)
+{
+    return answer->shape == &task_group_view_record &&
+           ((const struct task_group_view *)answer->data)->incomplete;
+}
+
 void polls_task_groups_changed(struct watches *watches, struct arena *arena, const struct event *events)
 {
     struct slice last_queue = {0}, last_group = {0}, id;

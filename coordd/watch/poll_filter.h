@@ -24,6 +24,8 @@ void polls_shards_changed(struct watches *watches, struct arena *arena, const st
 bool poll_is_of_task_group(const struct call *call);
 /* Adds the path of the queue, whose settings and deletion concern all of its groups. */
 void poll_add_queue_scope(struct call *call, struct watch_request *request);
+/* The indexing after an upgrade changes this response without an event, so the poll looks again after each entry. */
+bool poll_awaits_indexing(const struct answer *answer);
 void polls_task_groups_changed(struct watches *watches, struct arena *arena, const struct event *events);
 
 #endif

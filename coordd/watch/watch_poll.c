@@ -220,6 +220,8 @@ bool watches_keep(struct watches *watches, struct call *call, struct apply *appl
     if (!waiter) waiter = park_query(watches, call, is_current);
     if (is_current && !waiter->digest && poll_is_filtered(call))
         waiter->digest = digest_here(watches, call, apply->answers.first);
+    if (poll_awaits_indexing(answer))
+        heap_set(&watches->revisions, &waiter->revision, watches->view.applied + 1);
     waiter->searching = searching;
     if (searching) run_soon(watches, waiter);
     return true;

@@ -78,7 +78,7 @@ void coord_check(struct rows *rows, struct arena *arena);
 
 /* The arguments of the commands that the nodes themselves propose. */
 struct deferred_args {
-    uint8_t nothing;
+    bool storage_full; /* The leader's disk is full. */
 };
 struct timer_args {
     bool storage_full; /* The leader's disk is full. */

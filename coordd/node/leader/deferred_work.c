@@ -32,6 +32,11 @@ static bool must_wait(const struct node *node, const struct operation *operation
     return space_delays_work(node) || suspension_covers(node, operation, NULL);
 }
 
+static bool is_storage_full(const struct node *node)
+{
+    return node->disk.ledger.level == SPACE_FULL || node->disk.ledger.lacks_task_room;
+}
+
 bool deferred_work_is_due(struct node *node)
 {
     return !node->leader.deferred.in_flight && current_work(node)->deferred &&
@@ -60,7 +65,7 @@ void deferred_work_propose(struct node *node)
     if (node->leader.deferred.spent_ms > BURST_BUDGET_MS)
         node->leader.deferred.burst = (node->leader.deferred.burst + 1) / 2;
     for (size_t i = 0; i < node->leader.deferred.burst; i++)
-        if (node_propose(node, operation_deferred, &(struct deferred_args){0}, 0, 0))
+        if (node_propose(node, operation_deferred, &(struct deferred_args){is_storage_full(node)}, 0, 0))
             node->leader.deferred.in_flight++;
     if (node->leader.deferred.burst < DEFERRED_BURST_MAX &&
         node->leader.deferred.spent_ms <= BURST_BUDGET_MS / 2)
@@ -84,6 +89,6 @@ void deferred_work_propose_timers(struct node *node)
 {
     if (deferred_work_timer_in_ms(node) != 0) return;
     node->leader.deferred.timer_term = node->leader.term;
-    struct timer_args args = {node->disk.ledger.level == SPACE_FULL || node->disk.ledger.lacks_task_room};
+    struct timer_args args = {is_storage_full(node)};
     node->leader.deferred.timer_index = node_propose(node, operation_timer, &args, 0, 0);
 }

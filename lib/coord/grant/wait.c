@@ -141,9 +141,10 @@ bool coord_has_deferred(struct rows *rows)
     return rows_seek(rows, key_slice(&from), &key, &value);
 }
 
-static void apply_deferred(struct apply *apply, const void *args)
+static void apply_deferred(struct apply *apply, const void *arguments)
 {
-    (void)args;
+    const struct deferred_args *args = arguments;
+    apply->storage_full = args->storage_full;
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
     work_run(apply);
 }
@@ -282,7 +283,11 @@ static void apply_take(struct apply *apply, const void *arguments)
     offer_take(apply, args->index);
 }
 
-static const struct record deferred_record = {"pulse", sizeof(struct deferred_args), NULL, 0};
+static const struct field deferred_fields[] = {
+    FIELD(1, BOOL, deferred_args, storage_full, "storage_full", .level = 11,
+          .about = "True if the leader's disk is full."),
+};
+static const struct record deferred_record = RECORD("pulse", deferred_args, deferred_fields);
 static const struct field timer_fields[] = {
     FIELD(1, BOOL, timer_args, storage_full, "storage_full", .level = 4,
           .about = "True if the leader's disk is full."),

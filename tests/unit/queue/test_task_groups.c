@@ -223,6 +223,21 @@ static void a_cancellation_covers_tasks_that_are_not_indexed(void **state)
     for (uint64_t id = 1; id <= 8; id++) assert_state(world, id, id <= 6 ? TASK_CANCELLED : TASK_READY);
 }
 
+static void the_indexing_waits_while_the_disk_is_full(void **state)
+{
+    struct coord_world *world = *state;
+    begin_indexing(world);
+    for (int i = 0; i < 20; i++) DO("pulse", "{'storage_full':true}"); /* The upgrade has other work too. */
+    world->time_ms += 10000;
+    DO("due", "{'storage_full':true}");
+    assert_false(coord_has_deferred(world->rows));
+    assert_int_equal(lookup_pending(world->rows).first, 3);
+    pass(world, 10000);
+    ASK("queue.get_group", "{'queue':'q','group':'a'}");
+    SAYS("\"ready\":6");
+    SAYS("\"incomplete\":false");
+}
+
 /* --- settings --- */
 
 static void a_quota_limits_settings_but_not_the_pause_of_a_busy_group(void **state)
@@ -260,6 +275,7 @@ int main(void)
         TEST(a_pause_covers_tasks_that_are_not_indexed),
         TEST(a_limit_counts_claims_that_are_not_indexed),
         TEST(a_cancellation_covers_tasks_that_are_not_indexed),
+        TEST(the_indexing_waits_while_the_disk_is_full),
         TEST(a_quota_limits_settings_but_not_the_pause_of_a_busy_group),
         TEST(many_settings_are_deleted_in_steps),
     };

@@ -7,7 +7,7 @@
 #define RATE "Maximum number of the group's tasks dispatched per the queue's `rate_per`. 0 means no limit."
 #define INCOMPLETE                                                                                           \
     "Whether tasks may be missing from the counts, because the tasks from before an upgrade are still "      \
-    "being indexed."
+    "being indexed. That waits while the disks are nearly full."
 
 static const struct field get_fields[] = {QUEUE_FIELD(task_group_args), GROUP_FIELD(task_group_args)};
 const struct record task_group_get_record = RECORD("task_group_get", task_group_args, get_fields);

@@ -22,6 +22,7 @@ static struct task_group_view view_of(struct queue *queue, struct slice name)
     if (group.has_concurrency) overrides[count++] = SLICE("concurrency");
     if (group.has_rate) overrides[count++] = SLICE("rate");
     uint64_t revision = group.revision ? group.revision : queue->row.group_deleted;
+    revision = larger(revision, lookup_completion_index(queue->apply->rows));
     return (struct task_group_view){.queue = queue->name,
                                     .name = name,
                                     .row = group,

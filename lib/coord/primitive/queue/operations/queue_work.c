@@ -106,6 +106,9 @@ void queue_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
     case WORK_RATE:
         hand_out(apply, rest, false);
         return;
+    case WORK_INDEX:
+        task_indexing_schedule(apply);
+        return;
     default:
         CHECK(tag.data[0] == WORK_LANE);
         lane_work(apply, rest, false);

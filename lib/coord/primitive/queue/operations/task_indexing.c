@@ -9,6 +9,8 @@
 #include "coord/primitive/queue/rows/task_row.h"
 #include "coord/thresholds.h"
 
+enum { FULL_RETRY_MS = 10000 };
+
 /* Records the first task from pending.first on that remains to be indexed. Returns false if there is none. */
 static bool move_to_next(struct apply *apply, struct id_range *pending)
 {
@@ -19,9 +21,14 @@ static bool move_to_next(struct apply *apply, struct id_range *pending)
     return pending->last;
 }
 
-static void continue_later(struct apply *apply)
+/* The indexes can be almost as large as the tasks, so they would use up the space that deletes need. */
+void task_indexing_schedule(struct apply *apply)
 {
-    work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_INDEX, slice_of(NULL, 0)));
+    const struct slice tag = queue_work_tag(apply, WORK_INDEX, slice_of(NULL, 0));
+    if (apply->storage_full)
+        timer_set(apply, apply->time_ms + FULL_RETRY_MS, QUEUE_CODE, tag);
+    else
+        work_defer(apply, QUEUE_CODE, tag);
 }
 
 void task_indexing_begin(struct apply *apply, uint64_t old_level)
@@ -29,7 +36,7 @@ void task_indexing_begin(struct apply *apply, uint64_t old_level)
     if (!rule_holds(apply, RULE_TASK_GROUPS) ||
         rule_holds(&(struct apply){.level = old_level}, RULE_TASK_GROUPS))
         return;
-    if (move_to_next(apply, &(struct id_range){1, task_last_id(apply)})) continue_later(apply);
+    if (move_to_next(apply, &(struct id_range){1, task_last_id(apply)})) task_indexing_schedule(apply);
 }
 
 void task_indexing_continue(struct apply *apply)
@@ -38,12 +45,13 @@ void task_indexing_continue(struct apply *apply)
     struct queue queue = {.apply = apply};
     struct task task;
     for (uint32_t done = 0; pending.last; done++) {
-        if (done == thresholds.measured_tasks || (done && budget_moved_over(apply, MOVED_DEFER))) {
-            continue_later(apply);
+        if (apply->storage_full || done == thresholds.measured_tasks ||
+            (done && budget_moved_over(apply, MOVED_DEFER))) {
+            task_indexing_schedule(apply);
             break;
         }
         bool exists = task_get(apply, pending.first++, &task);
-        move_to_next(apply, &pending);
+        if (!move_to_next(apply, &pending)) lookup_note_completion(apply);
         if (!exists || !(task.group.size || task.key.size)) continue;
         if (!slice_equal(queue.name, task.queue)) {
             queue_save(&queue);

@@ -5,7 +5,9 @@
 #include "coord/primitive/queue/queue.h"
 
 void task_indexing_begin(struct apply *apply, uint64_t old_level);
-void task_indexing_continue(struct apply *apply); /* Handles WORK_INDEX. */
+/* These handle WORK_INDEX as deferred work and as a timer. The timer runs while the disk is full. */
+void task_indexing_continue(struct apply *apply);
+void task_indexing_schedule(struct apply *apply);
 /* Verifies the indexes, the counts of the groups and the sums in the rows of their queues. It resets the arena. */
 void task_indexing_check(struct apply *apply);
 

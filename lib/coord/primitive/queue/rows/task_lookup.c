@@ -4,7 +4,7 @@
 #include "coord/primitive/queue/rows/queue_index.h"
 #include "coord/primitive/queue/rows/task_group.h"
 
-static const uint8_t pending_key[] = {KEY_QUEUE_PASS, 'U'};
+static const uint8_t pending_key[] = {KEY_QUEUE_PASS, 'U'}, completion_key[] = {KEY_QUEUE_PASS, 'V'};
 
 struct id_range lookup_pending(struct rows *rows)
 {
@@ -24,6 +24,16 @@ void lookup_set_pending(struct rows *rows, struct id_range pending)
         rows_put(rows, slice_of(pending_key, sizeof pending_key), key_slice(&value));
     else
         rows_delete(rows, slice_of(pending_key, sizeof pending_key));
+}
+
+void lookup_note_completion(struct apply *apply)
+{
+    rows_set_number(apply->rows, slice_of(completion_key, sizeof completion_key), apply->index);
+}
+
+uint64_t lookup_completion_index(struct rows *rows)
+{
+    return rows_number(rows, slice_of(completion_key, sizeof completion_key));
 }
 
 bool lookup_is_complete(struct apply *apply)

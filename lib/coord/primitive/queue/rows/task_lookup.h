@@ -4,6 +4,7 @@
  *     KEY_QUEUE_PASS 'K' queue 0 key 0 id               -> the same
  *     KEY_QUEUE_PASS 'O' queue 0 group 0 state order id -> the same; the group's part of KEY_TASK_STATE
  *     KEY_QUEUE_PASS 'U'                                -> the first and the last ID that are not indexed yet
+ *     KEY_QUEUE_PASS 'V'                                -> the entry that indexed the last of them
  *
  * After the upgrade, deferred work indexes the existing tasks in the order of their IDs. Until it reaches a task,
  * changes of that task update neither an index nor the counts of its group. */
@@ -21,6 +22,8 @@ struct id_range {
 /* Returns the IDs that are not indexed yet, or zeros. */
 struct id_range lookup_pending(struct rows *rows);
 void lookup_set_pending(struct rows *rows, struct id_range pending);
+void lookup_note_completion(struct apply *apply);
+uint64_t lookup_completion_index(struct rows *rows);
 /* Returns whether the indexes and the counts of groups cover all tasks. */
 bool lookup_is_complete(struct apply *apply);
 bool lookup_covers(struct apply *apply, const struct task *task);
