@@ -25,7 +25,7 @@ static unsigned level;
 
 /* --- tables --- */
 
-/* A record whose fields all belong to later levels does not exist yet. */
+/* A result or event whose fields all belong to later levels does not exist yet. Arguments always do. */
 static const char *name_of(const struct record *record)
 {
     size_t later = 0;
@@ -85,7 +85,7 @@ static void print_primitive(const struct primitive *primitive)
     for (size_t i = 0; i < primitive->operation_count; i++) {
         const struct operation *operation = &primitive->operations[i];
         if (operation->level > level) continue;
-        printf("operation %s %u %s %s %s\n", operation->name, operation->code, name_of(operation->args),
+        printf("operation %s %u %s %s %s\n", operation->name, operation->code, operation->args->name,
                name_of(operation->result), name_of(operation->refusal));
     }
     for (size_t i = 0; i < primitive->event_count; i++) {
