@@ -105,7 +105,6 @@ static void check_group_order(const struct known_task *task, const struct known_
     bool blocks = queue->config.group_on_fail == GROUP_BLOCK;
     if (group_concurrency(task) != 1 || may_be_overdue(older)) return;
     if (task->claims && (blocks || task->token < set_index(task))) return;
-    if (older->original && has_former_worker()) return; /* A copy waits for its original's worker to stop. */
     bool keeps_slot = blocks && awaits_retry(older) && older->token > set_index(task);
     bool is_next = older->state == TASK_READY && !older->claims;
     PROMISE("group_order", !is_next && !keeps_slot, "task %llu passes task %llu", ID(task), ID(older));

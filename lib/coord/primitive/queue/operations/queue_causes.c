@@ -54,7 +54,7 @@ static struct queue_cause lane_cause(struct queue *queue, struct slice claim)
             queue, CAUSE_GROUP_OR_KEY_LIMIT,
             "Every ready task outside the paused groups is waiting for the limit of its group or key.%.*s",
             SLICE_ARGS(claim));
-    if (task.stage == STAGE_FORMER)
+    if (task.former_wait)
         return CAUSE(queue, CAUSE_GROUP_OR_KEY_LIMIT,
                      "The oldest ready task is waiting until its former worker has stopped.%.*s",
                      SLICE_ARGS(claim));

@@ -207,7 +207,7 @@ static void tally_blocker(struct checking *checking, struct slice queue, struct 
 static void check_place(struct checking *checking, const struct task *task)
 {
     CHECK((task->state == TASK_READY) == (task->stage != STAGE_NONE));
-    CHECK((task->stage == STAGE_FORMER) == (task->state == TASK_READY && task->former_wait));
+    if (task->stage > STAGE_GROUP) CHECK((task->stage == STAGE_FORMER) == (task->former_wait != 0));
     CHECK(!task->former_wait || task->state != TASK_CLAIMED);
     CHECK((task->former_wait != 0) == task_waits_for_former(&checking->apply, task->id));
     CHECK(!task->blocks_key || task->state == TASK_CLAIMED);

@@ -207,19 +207,25 @@ static bool enter(struct queue *queue, struct task *task, enum lane_kind kind)
 
 static void go_on_from_group(struct queue *queue, struct task *task)
 {
-    if (!enter(queue, task, LANE_KEY)) return;
-    task_put_ready(queue, task);
-    task->stage = STAGE_READY;
+    if (task->former_wait) {
+        task->stage = STAGE_FORMER;
+    } else if (enter(queue, task, LANE_KEY)) {
+        task_put_ready(queue, task);
+        task->stage = STAGE_READY;
+    }
+}
+
+/* A task that waits for a former worker takes a slot only in an ordered group, where no later task may pass it. */
+static bool skips_group(struct queue *queue, const struct task *task)
+{
+    return task->former_wait && !task->holds_group && task_group_limits(queue, task->group).concurrency != 1;
 }
 
 void lane_enter(struct queue *queue, struct task *task)
 {
     if (queue->row.set_groups && task_group_limits(queue, task->group).is_closed)
         lane_give_back(queue, task, false);
-    if (task->former_wait)
-        task->stage = STAGE_FORMER;
-    else if (enter(queue, task, LANE_GROUP))
-        go_on_from_group(queue, task);
+    if (skips_group(queue, task) || enter(queue, task, LANE_GROUP)) go_on_from_group(queue, task);
 }
 
 static bool first_waiting(struct lane_hand *lane, uint64_t *id)
@@ -474,7 +480,7 @@ bool lane_give_way(struct queue *queue, struct task *task)
 /* By claimed tasks a limit may be passed; nobody else gets through until there is room again. */
 void lane_renew(struct queue *queue, struct task *task)
 {
-    if (task->state == TASK_READY && task->stage != STAGE_GROUP && task->stage != STAGE_FORMER) {
+    if (task->state == TASK_READY && task->stage != STAGE_GROUP) {
         line_up(queue, task);
     } else if (task->state == TASK_CLAIMED) {
         if (!task->holds_group) hold_claimed(queue, task, LANE_GROUP, task->group);

@@ -77,7 +77,10 @@ void task_take_away(struct queue *queue, struct task *task)
 void task_end_former_wait(struct queue *queue, struct task *task)
 {
     task->former_wait = 0;
-    if (task->stage == STAGE_FORMER) lane_enter(queue, task);
+    if (task->stage == STAGE_FORMER) {
+        lane_leave(queue, task);
+        lane_enter(queue, task);
+    }
     task_put(queue->apply, task);
     if (task_is_terminal(task->state)) dependants_emit(queue->apply, task);
 }
