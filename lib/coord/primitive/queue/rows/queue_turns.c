@@ -129,6 +129,20 @@ void turns_remove(struct queue *queue, const struct task *task)
         set_turn(queue, &line, ++queue->row.last_turn);
 }
 
+uint64_t turns_get(struct queue *queue, const struct task *task)
+{
+    struct rows *rows = queue->apply->rows;
+    struct group_line line;
+    return queue->row.last_turn && line_of(rows, task, &line) ? turn_of(rows, &line) : 0;
+}
+
+void turns_take_along(struct queue *queue, const struct task *task, const struct task *before, uint64_t turn)
+{
+    struct group_line from = {before->queue, before->group, before->priority};
+    if (turn && turn < turns_get(queue, task) && turn_of(queue->apply->rows, &from) != turn)
+        set_turn(queue, &(struct group_line){task->queue, task->group, task->priority}, turn);
+}
+
 bool turns_next(struct queue *queue, const struct task *first, struct task *next)
 {
     struct apply *apply = queue->apply;

@@ -23,6 +23,10 @@ void turns_load(struct queue *queue);
 /* Call these when a task with a group enters or leaves KEY_READY. */
 void turns_add(struct queue *queue, const struct task *task);
 void turns_remove(struct queue *queue, const struct task *task);
+/* Returns the turn of a task's group at its priority, or 0 if the task takes no turns. */
+uint64_t turns_get(struct queue *queue, const struct task *task);
+/* Gives the `turn` that a task had `before` to its new group or priority, unless other tasks still use it. */
+void turns_take_along(struct queue *queue, const struct task *task, const struct task *before, uint64_t turn);
 /* Finds the task to dispatch instead of `first`. Returns false if there is none. */
 bool turns_next(struct queue *queue, const struct task *first, struct task *next);
 void turns_check(struct apply *apply);

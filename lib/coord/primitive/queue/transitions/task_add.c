@@ -7,6 +7,7 @@
 #include "coord/primitive/queue/rows/queue_row.h"
 #include "coord/primitive/queue/rows/queue_tags.h"
 #include "coord/primitive/queue/rows/queue_timers.h"
+#include "coord/primitive/queue/rows/queue_turns.h"
 #include "coord/primitive/queue/rows/task_body.h"
 #include "coord/primitive/queue/rows/task_heirs.h"
 #include "coord/primitive/queue/rows/task_row.h"
@@ -208,6 +209,7 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct li
 {
     struct apply *apply = queue->apply;
     const struct task before = *task;
+    uint64_t turn = spec->options.max_delay_ms ? turns_get(queue, task) : 0;
     bool is_new = rule_holds(apply, RULE_REPLACEMENTS_NEW);
     bool changes_group = spec->options.group.size && !slice_equal(spec->options.group, task->group);
     parents = parents_to_set(apply, &spec->options, parents, task);
@@ -229,6 +231,7 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct li
         replace_place(queue, &spec->options, task, before.priority);
     else
         store_replaced(queue, task);
+    turns_take_along(queue, task, &before, turn);
 }
 
 static enum outcome answer_duplicate(struct queue *queue, const struct task_spec *spec, struct list parents,
