@@ -203,6 +203,21 @@ def long_errors(trial):
     trial.write("queue.delete", "with long errors", queue=DEAD, force=True)
 
 
+@case("queue.list_groups queue.cancel_many")
+def task_groups(trial):
+    listed = trial.bound("queue.list_groups", "limit")
+    groups = [str(number).rjust(limit("QUEUE_KEY_MAX"), "g") for number in range(listed)]
+    for first in range(0, listed, BATCH):
+        trial.call("queue.enqueue", queue=QUEUE, body=[{"group": group} for group in groups[first:first + BATCH]])
+    trial.read("queue.list_groups", queue=QUEUE, limit=listed)
+    enqueue_large(trial, too_many_for_memory(PAYLOAD_MAX), group="large")
+    enqueue_small(trial, 100 * BATCH, group="many")
+    for group in "large", "many":
+        with trial.step("queue.cancel_many", f"{group} tasks"):
+            page_through(trial, "queue.cancel_many", queue=QUEUE, group=group)
+        assert trial.call("queue.get_group", queue=QUEUE, group=group)["length"] == 0
+
+
 @case("schedule.list schedule.firing")
 def simultaneous_schedules(trial):
     size = json_max("schedule", "payload")
