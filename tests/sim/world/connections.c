@@ -175,11 +175,15 @@ void connection_part(struct connection *connection, enum parting how)
 
 static void give_up(struct connection *connection)
 {
+    enum { SKIPPED_PAGE_MS = 300 }; /* With tiny pages, a list can need a hundred rounds of reads. */
     const struct call *call = connection->call;
+    uint64_t due_ms = connection->sent_ms + call->request.wait_ms + PATIENCE_MS;
     if (world.answers_from_ms && connection->sent_ms >= world.answers_from_ms &&
-        sim_is_member(connection->at) &&
-        world.now_ms >= connection->sent_ms + call->request.wait_ms + PATIENCE_MS)
+        sim_is_member(connection->at) && world.now_ms >= due_ms) {
+        connection->give_up_ms = due_ms + (uint64_t)call->work.skipped_pages * SKIPPED_PAGE_MS;
+        if (world.now_ms < connection->give_up_ms) return;
         sim_fail("request %llu got no answer in the calm", (unsigned long long)call->number);
+    }
     connection_part(connection, PARTING_CLOSED);
 }
 
