@@ -206,7 +206,7 @@ def long_errors(trial):
 @case("queue.list_groups queue.cancel_many")
 def task_groups(trial):
     listed = trial.bound("queue.list_groups", "limit")
-    groups = [str(number).rjust(trial.bound("queue.enqueue", "group"), "g") for number in range(listed)]
+    groups = [name(number, trial.bound("queue.enqueue", "group")) for number in range(listed)]
     for first in range(0, listed, BATCH):
         trial.call("queue.enqueue", queue=QUEUE, body=[{"group": group} for group in groups[first:first + BATCH]])
     trial.read("queue.list_groups", queue=QUEUE, limit=listed)
