@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import textwrap
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -122,7 +123,7 @@ def start(node):
 
 
 def finish(process):
-    """Omits the warning about a long stall, because the length of a stall depends on how fast the other programs start."""
+    """Omits the warning about a long stall, because the length of a stall depends on the speed of the machine."""
     return re.sub(r".* was renewed meanwhile, .*\n", "", process.communicate(timeout=120)[0])
 
 
@@ -149,16 +150,25 @@ def standby_of(process):
 @pytest.mark.timing
 def test_a_blocked_interpreter_keeps_its_grants(node, start, tmp_path):
     archive = shutil.make_archive(tmp_path / "library", "zip", LIBRARY, "coordd")
-    programs = [start(EVERY_KIND), start(ASYNCIO), start(UNREPORTED),
-                start(FORK, "import warnings; warnings.filterwarnings('ignore', '.* is multi-threaded, use of fork')"),
-                start(LOCK, "from gevent import monkey; monkey.patch_all()"),
-                start(LOCK, f"import sys; sys.path.insert(0, {archive!r})"),
-                start(LOCK, "import os, coordd; coordd._standby_launch.SHELL = ''; vars(os).pop('memfd_create', None)")]
+    others = [(ASYNCIO, ""), (UNREPORTED, ""),
+              (FORK, "import warnings; warnings.filterwarnings('ignore', '.* is multi-threaded, use of fork')"),
+              (LOCK, "from gevent import monkey; monkey.patch_all()"),
+              (LOCK, f"import sys; sys.path.insert(0, {archive!r})"),
+              (LOCK, "import os, coordd; coordd._standby_launch.SHELL = ''; vars(os).pop('memfd_create', None)")]
+
+    def finish_after_a_ttl(program):
+        """A program that also waited for the others to start could stall for longer than `max_stall`."""
+        unrenewed = f"unrenewed-{program.pid}"
+        assert node.request("POST", f"/v1/locks/{unrenewed}/acquire", {"ttl": "5s"})[0] < 300
+        eventually(lambda: not any(held(node, name) for name in (unrenewed, "closed", "limited")), "more than a TTL has passed")
+        return finish(program), program.returncode
+
+    first = start(EVERY_KIND)
     for number in (signal.SIGINT, signal.SIGTERM):
-        os.kill(standby_of(programs[0]), number)
-    assert node.request("POST", "/v1/locks/unrenewed/acquire", {"ttl": "5s"})[0] < 300
-    eventually(lambda: not any(held(node, name) for name in ("unrenewed", "closed", "limited")), "more than a TTL has passed")
-    assert [(finish(each), each.returncode) for each in programs] == [("", 0)] * len(programs)
+        os.kill(standby_of(first), number)
+    with ThreadPoolExecutor(1 + len(others)) as pool:
+        ends = [pool.submit(finish_after_a_ttl, first), *(pool.submit(finish_after_a_ttl, start(*each)) for each in others)]
+    assert [end.result() for end in ends] == [("", 0)] * len(ends)
 
 
 @pytest.mark.timing
