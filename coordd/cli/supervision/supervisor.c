@@ -13,12 +13,9 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
-    KILL_POLL_MS = 20,      /* SIGKILL is repeated at this interval, to catch newly started processes */
-    GRACE_MS = 10000,       /* time from SIGTERM to SIGKILL, if the lease lasts that long */
     LEFTOVERS_MS = 500,     /* time for processes that end by themselves after the command, such as tee */
     SECOND_CHECK_MS = 1000, /* the pause after the first health check that a member passes */
     FAILED_CHECKS_MAX = 2,  /* a holder gives up after this many failed health checks in a row */
@@ -26,97 +23,6 @@ enum {
         3,                    /* the same if none has passed yet, so that the command has one TTL to start */
     DUPLICATE_SIGNAL_MS = 500 /* a signal that arrives twice within this time counts as one */
 };
-
-/* --- in both processes --- */
-
-uint64_t run_timeout_stop_ms(const struct run *run)
-{
-    if (!run->timeout_ms) return UINT64_MAX;
-    uint64_t margin_ms = run->is_deadline ? lesser(run->timeout_ms / 10, GRACE_MS)
-                                          : lesser(run->timeout_ms / 4, GRACE_MS * 3 / 2);
-    return run->started_ms + run->timeout_ms - margin_ms;
-}
-
-void shared_set_deadlines(struct shared *shared, const struct run *run)
-{
-    uint64_t stop_ms = run_timeout_stop_ms(run), kill_ms = UINT64_MAX;
-    uint64_t margin_ms = run->is_deadline ? 0 : lesser(run->timeout_ms / 10, GRACE_MS / 2);
-    if (run->timeout_ms) kill_ms = run->started_ms + run->timeout_ms - margin_ms;
-    if (!run->outlives_lease) {
-        stop_ms = lesser(stop_ms, client_lease_stop_ms(&run->lease));
-        kill_ms = lesser(kill_ms, client_lease_kill_ms(&run->lease));
-    }
-    if (atomic_load(&shared->stop_end_ms)) kill_ms = lesser(kill_ms, atomic_load(&shared->stop_end_ms));
-    atomic_store(&shared->sent_ms, run->lease.sent_ms);
-    atomic_store(&shared->kill_ms, kill_ms);
-    atomic_store(&shared->stop_ms, stop_ms);
-}
-
-/* Sends SIGCHLD to this process at the boot_ms time `ms`. A poll timeout does not advance while the
- * machine is suspended, but this timer fires immediately on resume if the time has passed. */
-static void wake_at(uint64_t ms)
-{
-    static timer_t timer;
-    static pid_t owner; /* the process that created the timer, since fork does not inherit timers */
-    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCHLD};
-    struct itimerspec at = {
-        .it_value = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000}};
-    if (owner != getpid() && timer_create(CLOCK_BOOTTIME, &event, &timer)) return;
-    owner = getpid();
-    timer_settime(timer, TIMER_ABSTIME, &at, NULL);
-}
-
-int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
-{
-    uint64_t now = boot_ms(), stop_ms = atomic_load(&shared->stop_ms),
-             kill_ms = atomic_load(&shared->kill_ms);
-    if (now >= kill_ms) {
-        if (!atomic_exchange(&shared->stopping, true) && now >= stop_ms) shared->result.lost = true;
-        if (kill_ms == atomic_load(&shared->stop_end_ms)) shared->result.grace_expired = true;
-        if (tree_signal(supervisor, SIGKILL)) shared->result.killed = true;
-        return KILL_POLL_MS;
-    }
-    if (now >= stop_ms && !atomic_exchange(&shared->stopping, true)) {
-        shared->result.lost = true;
-        tree_signal(supervisor, SIGTERM);
-    }
-    uint64_t next = now >= stop_ms ? kill_ms : lesser(stop_ms, kill_ms);
-    if (next != UINT64_MAX) wake_at(next);
-    return next - now < 1000 ? (int)(next - now) : 1000;
-}
-
-/* Output above the limit is read and discarded, so that the command never blocks on a full pipe. */
-static void capture(void *context, struct slice chunk)
-{
-    struct run *run = context;
-    struct buffer *tail = run->output_tail;
-    size_t capacity = run->output_max + 1 - run->output->size;
-    buffer_add(run->output, chunk.data, lesser(chunk.size, capacity));
-    buffer_add_slice(tail, chunk);
-    if (tail->size <= RUN_TAIL_MAX) return;
-    memmove(tail->data, tail->data + tail->size - RUN_TAIL_MAX, RUN_TAIL_MAX);
-    tail->size = RUN_TAIL_MAX;
-}
-
-bool shared_take_answer(struct shared *shared, struct run *run)
-{
-    enum pipe_answer answer = shared->result.answer = atomic_load(&shared->answer);
-    bool succeeded = answer == PIPE_DONE || run->pipe_use == PIPE_FOR_HOLDER;
-    shared->result.malformed = atomic_load(&shared->malformed);
-    shared->result.status = W_EXITCODE(succeeded ? 0 : 1, 0);
-    if (answer != PIPE_WORKING && run->output) capture(run, slice_of(shared->text, shared->text_size));
-    return answer != PIPE_WORKING;
-}
-
-bool shared_finish(struct shared *shared, struct run *run, struct client *client)
-{
-    bool abandoned = run->args->pipe && !shared->result.error && shared->result.answer == PIPE_WORKING;
-    /* Unlike the exit of a stopped command, `done` shows that the work is complete. The cluster checks the token. */
-    if (shared->result.answer == PIPE_DONE) shared->result.lost = shared->result.interrupted = false;
-    return !abandoned && run->finish(run, client, &shared->result);
-}
-
-/* --- in the supervisor --- */
 
 struct supervisor {
     struct run *run;
@@ -186,7 +92,7 @@ static void kill_by(struct shared *shared, uint64_t kill_ms)
 static void begin_grace(struct supervisor *supervisor)
 {
     uint64_t grace_ms = supervisor->run->stop_grace_ms, now = boot_ms();
-    uint64_t end_ms = now + lesser(grace_ms ? grace_ms : GRACE_MS, UINT64_MAX - now);
+    uint64_t end_ms = now + lesser(grace_ms ? grace_ms : STOP_GRACE_MS, UINT64_MAX - now);
     if (atomic_load(&supervisor->shared->stop_end_ms)) return;
     atomic_store(&supervisor->shared->stop_end_ms, end_ms);
     kill_by(supervisor->shared, end_ms);
@@ -281,12 +187,12 @@ static void reap(struct supervisor *supervisor)
     supervisor->childless = id < 0 && errno == ECHILD;
 }
 
-/* Ends the renewals, and makes SIGTERM due immediately and SIGKILL after GRACE_MS at the latest. */
+/* Ends the renewals, and makes SIGTERM due immediately and SIGKILL after STOP_GRACE_MS at the latest. */
 static void stop_soon(struct supervisor *supervisor)
 {
     supervisor->voluntary = false;
     atomic_store(&supervisor->shared->stop_ms, 0);
-    kill_by(supervisor->shared, boot_ms() + GRACE_MS);
+    kill_by(supervisor->shared, boot_ms() + STOP_GRACE_MS);
 }
 
 /* Makes SIGTERM due immediately. Each renewal postpones SIGKILL, up to the end of the grace period. */
@@ -393,7 +299,7 @@ static int poll_hook(void *context)
     struct supervisor *supervisor = context;
     struct health_check *check = &supervisor->run->check;
     bool was_checking = check->process;
-    output_read(&supervisor->fds[1], 0, capture, supervisor->run);
+    output_read(&supervisor->fds[1], 0, run_capture, supervisor->run);
     /* Reap first: if a signal to the process group ended the command, that signal is pending here by now.
      * Reap again after each SIGCHLD, because the command may have exited in between. */
     do reap(supervisor);
@@ -525,7 +431,8 @@ static uint64_t next_renewal_ms(const struct supervisor *supervisor)
 /* The grant is no longer renewed, so the wait ends by `stop_ms`, which leaves time to report the result. */
 static void await_end_of_output(struct supervisor *supervisor, uint64_t stop_ms)
 {
-    output_read(&supervisor->fds[1], lesser(boot_ms() + OUTPUT_END_MS, stop_ms), capture, supervisor->run);
+    output_read(&supervisor->fds[1], lesser(boot_ms() + OUTPUT_END_MS, stop_ms), run_capture,
+                supervisor->run);
     if (supervisor->fds[1] >= 0)
         cli_message(
             supervisor->run->args,

@@ -1,0 +1,43 @@
+/* What the main process and the supervisor share: their memory, and the steps that either of them can take. */
+#ifndef COORDD_CLI_SHARED_H
+#define COORDD_CLI_SHARED_H
+
+#include "coordd/cli/supervision/run.h"
+
+#include <stdatomic.h>
+#include <sys/types.h>
+
+enum { STOP_GRACE_MS = 10000 }; /* time from SIGTERM to SIGKILL, if the lease lasts that long */
+
+/* The memory that the main process and the supervisor share. All times are boot_ms values. */
+struct shared {
+    _Atomic uint64_t stop_ms, kill_ms; /* when the command gets SIGTERM and SIGKILL; UINT64_MAX: never */
+    atomic_bool stopping;              /* SIGTERM has been sent */
+    _Atomic uint64_t stop_end_ms;      /* when a voluntary stop must have ended; 0: there is none */
+    _Atomic uint64_t sent_ms;          /* client_lease.sent_ms of the last renewal */
+    atomic_uint terminations;          /* how many termination signals the main process has received */
+    atomic_bool signal_due;            /* With --pipe, a signal is due for the program. */
+    atomic_bool malformed;             /* With --pipe, the main process reports the rest of these fields. */
+    _Atomic enum pipe_answer answer;
+    size_t text_size;
+    char text[PIPE_TEXT_MAX];
+    struct run_result result;
+    bool ended;    /* the command has ended */
+    bool finished; /* the supervisor has run the finish callback */
+};
+
+/* Recomputes the deadlines from the lease and the timeout. Call it at the start and after each renewal. */
+void shared_set_deadlines(struct shared *shared, const struct run *run);
+/* Sends SIGTERM or SIGKILL to all descendants of the supervisor once the deadline for that signal has
+ * passed. Returns the number of milliseconds until the next call is due. */
+int shared_enforce_deadlines(struct shared *shared, pid_t supervisor);
+
+/* Adds a chunk to the output of the run `context`. Output above the limit is discarded, so that the command never
+ * blocks on a full pipe. */
+void run_capture(void *context, struct slice chunk);
+/* Copies the program's answer into shared->result and the run's output. Returns false if there is none yet. */
+bool shared_take_answer(struct shared *shared, struct run *run);
+/* Runs the `finish` callback, unless the grant is abandoned. Returns false if the grant was not released. */
+bool shared_finish(struct shared *shared, struct run *run, struct client *client);
+
+#endif
