@@ -61,12 +61,17 @@ static void kill_descendants(void)
     }
 }
 
+static bool has_ended(const struct shared *shared)
+{
+    return atomic_load(&shared->phase) >= PHASE_REPORTING;
+}
+
 /* Returns true if the supervisor should have reaped the command by now, which means that the supervisor
  * hangs or has been suspended. */
 static bool is_stuck(const struct shared *shared)
 {
     uint64_t kill_ms = atomic_load(&shared->kill_ms);
-    return !shared->ended && kill_ms != UINT64_MAX && boot_ms() >= kill_ms + STUCK_MS;
+    return !has_ended(shared) && kill_ms != UINT64_MAX && boot_ms() >= kill_ms + STUCK_MS;
 }
 
 /* If the release takes longer than RELEASE_WAIT_MS, the supervisor finishes it on its own. */
@@ -77,11 +82,11 @@ static _Noreturn void exit_after_release(pid_t supervisor, int number)
     signals_exit(number);
 }
 
-/* The supervisor sets `stopping` before it removes the deadlines, so they are read first. */
+/* The supervisor enters PHASE_STOPPING before it removes the deadlines, so they are read first. */
 static uint64_t work_until_ms(struct shared *shared)
 {
     uint64_t stop_ms = atomic_load(&shared->stop_ms);
-    if (atomic_load(&shared->stopping) || atomic_load(&shared->signal_due)) return 0;
+    if (atomic_load(&shared->phase) != PHASE_WORKING || atomic_load(&shared->signal_due)) return 0;
     return stop_ms;
 }
 
@@ -125,8 +130,8 @@ static void wait_for(const struct run *run, pid_t supervisor, struct shared *sha
         }
         struct timespec limit = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
         int number = sigtimedwait(signals, &info, &limit);
-        if (shared->ended && signals_is_termination(number)) exit_after_release(supervisor, number);
-        if (number < 0 && shared->ended && boot_ms() >= exit_ms)
+        if (has_ended(shared) && signals_is_termination(number)) exit_after_release(supervisor, number);
+        if (number < 0 && has_ended(shared) && boot_ms() >= exit_ms)
             exit_after_release(supervisor, shared->result.signal);
         if (run->exits_after_signal && signals_is_termination(number))
             exit_ms = boot_ms() + (number == SIGTERM && exit_ms == UINT64_MAX ? run->grace_ms : 0);
@@ -161,9 +166,9 @@ static void finish_for_supervisor(struct run *run, struct shared *shared)
 {
     char error[512];
     shared->result.orphaned = true;
-    if (!shared->result.error && !shared->ended) shared->result.lost = true;
-    if (!shared->ended) kill_descendants();
-    if (!shared->ended && run->args->pipe) shared_take_answer(shared, run);
+    if (!shared->result.error && !has_ended(shared)) shared->result.lost = true;
+    if (!has_ended(shared)) kill_descendants();
+    if (!has_ended(shared) && run->args->pipe) shared_take_answer(shared, run);
     struct client *client = client_open(&run->args->cluster, error, sizeof error);
     shared->result.release_failed = !client || !shared_finish(shared, run, client);
     client_close(client);
@@ -200,7 +205,7 @@ struct run_result run_command(struct run *run)
     else
         wait_for(run, supervisor, shared, signals);
     run->lease.sent_ms = shared->sent_ms;
-    if (!shared->finished) finish_for_supervisor(run, shared);
+    if (atomic_load(&shared->phase) != PHASE_FINISHED) finish_for_supervisor(run, shared);
     struct run_result result = shared->result;
     munmap(shared, sizeof *shared);
     if (result.killed && run->args->has_command) report_kill(run, &result);

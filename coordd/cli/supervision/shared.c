@@ -17,6 +17,11 @@ uint64_t run_timeout_stop_ms(const struct run *run)
     return run->started_ms + run->timeout_ms - margin_ms;
 }
 
+bool shared_begin_stop(struct shared *shared)
+{
+    return atomic_compare_exchange_strong(&shared->phase, &(enum phase){PHASE_WORKING}, PHASE_STOPPING);
+}
+
 void shared_set_deadlines(struct shared *shared, const struct run *run)
 {
     uint64_t stop_ms = run_timeout_stop_ms(run), kill_ms = UINT64_MAX;
@@ -51,12 +56,12 @@ int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
     uint64_t now = boot_ms(), stop_ms = atomic_load(&shared->stop_ms),
              kill_ms = atomic_load(&shared->kill_ms);
     if (now >= kill_ms) {
-        if (!atomic_exchange(&shared->stopping, true) && now >= stop_ms) shared->result.lost = true;
+        if (shared_begin_stop(shared) && now >= stop_ms) shared->result.lost = true;
         if (kill_ms == atomic_load(&shared->stop_end_ms)) shared->result.grace_expired = true;
         if (tree_signal(supervisor, SIGKILL)) shared->result.killed = true;
         return KILL_POLL_MS;
     }
-    if (now >= stop_ms && !atomic_exchange(&shared->stopping, true)) {
+    if (now >= stop_ms && shared_begin_stop(shared)) {
         shared->result.lost = true;
         tree_signal(supervisor, SIGTERM);
     }

@@ -9,10 +9,18 @@
 
 enum { STOP_GRACE_MS = 10000 }; /* time from SIGTERM to SIGKILL, if the lease lasts that long */
 
+/* A run goes through these phases in order, and may skip PHASE_STOPPING. */
+enum phase {
+    PHASE_WORKING,
+    PHASE_STOPPING,  /* Either process has sent SIGTERM. */
+    PHASE_REPORTING, /* The work has ended, and the supervisor runs the `finish` callback. */
+    PHASE_FINISHED
+};
+
 /* The memory that the main process and the supervisor share. All times are boot_ms values. */
 struct shared {
+    _Atomic enum phase phase;
     _Atomic uint64_t stop_ms, kill_ms; /* when the command gets SIGTERM and SIGKILL; UINT64_MAX: never */
-    atomic_bool stopping;              /* SIGTERM has been sent */
     _Atomic uint64_t stop_end_ms;      /* when a voluntary stop must have ended; 0: there is none */
     _Atomic uint64_t sent_ms;          /* client_lease.sent_ms of the last renewal */
     atomic_uint terminations;          /* how many termination signals the main process has received */
@@ -22,10 +30,10 @@ struct shared {
     size_t text_size;
     char text[PIPE_TEXT_MAX];
     struct run_result result;
-    bool ended;    /* the command has ended */
-    bool finished; /* the supervisor has run the finish callback */
 };
 
+/* Enters PHASE_STOPPING. Returns false if the run has already left PHASE_WORKING. */
+bool shared_begin_stop(struct shared *shared);
 /* Recomputes the deadlines from the lease and the timeout. Call it at the start and after each renewal. */
 void shared_set_deadlines(struct shared *shared, const struct run *run);
 /* Sends SIGTERM or SIGKILL to all descendants of the supervisor once the deadline for that signal has

@@ -46,6 +46,11 @@ struct supervisor {
     bool exited, childless;       /* the command has exited; no descendant remains */
 };
 
+static bool is_stopping(const struct supervisor *supervisor)
+{
+    return atomic_load(&supervisor->shared->phase) == PHASE_STOPPING;
+}
+
 /* Runs in the forked child. A failure is reported in shared->result, which is in shared memory. */
 static _Noreturn void exec_command(struct supervisor *supervisor, pid_t parent, int output)
 {
@@ -207,7 +212,7 @@ static void stop_voluntarily(struct supervisor *supervisor)
  * count as a lost grant. */
 static void stop_descendants(struct supervisor *supervisor)
 {
-    if (atomic_exchange(&supervisor->shared->stopping, true)) return;
+    if (!shared_begin_stop(supervisor->shared)) return;
     if (!supervisor->exited) supervisor->shared->result.interrupted = true;
     if (supervisor->shared->result.rejected || getppid() != supervisor->parent)
         stop_soon(supervisor);
@@ -220,15 +225,14 @@ static void stop_descendants(struct supervisor *supervisor)
  * all its descendants must have exited too. */
 static bool is_finished(const struct supervisor *supervisor)
 {
-    bool awaits_descendants = supervisor->leftovers_end_ms || atomic_load(&supervisor->shared->stopping);
+    bool awaits_descendants = supervisor->leftovers_end_ms || is_stopping(supervisor);
     return supervisor->exited && (supervisor->childless || !awaits_descendants);
 }
 
 /* Stops the processes that the command has left running when that is due. Returns the time of the next call. */
 static uint64_t end_leftovers(struct supervisor *supervisor)
 {
-    if (!supervisor->leftovers_end_ms || supervisor->childless || atomic_load(&supervisor->shared->stopping))
-        return UINT64_MAX;
+    if (!supervisor->leftovers_end_ms || supervisor->childless || is_stopping(supervisor)) return UINT64_MAX;
     if (boot_ms() < supervisor->leftovers_end_ms) return supervisor->leftovers_end_ms;
     stop_descendants(supervisor);
     cli_message(supervisor->run->args,
@@ -276,9 +280,9 @@ static void follow_program(struct supervisor *supervisor)
     if (shared_take_answer(shared, supervisor->run)) {
         supervisor->exited = true;
     } else if (shared->result.main_killed || boot_ms() >= atomic_load(&shared->kill_ms)) {
-        atomic_store(&shared->stopping, true);
+        shared_begin_stop(shared);
         supervisor->exited = shared->result.lost = true;
-    } else if (shared->result.malformed && !atomic_load(&shared->stopping)) {
+    } else if (shared->result.malformed && !is_stopping(supervisor)) {
         stop_voluntarily(supervisor);
     }
 }
@@ -310,7 +314,7 @@ static int poll_hook(void *context)
         follow_program(supervisor);
     else if (!supervisor->command)
         end_without_command(supervisor);
-    if (supervisor->exited || supervisor->run->shutting_down || atomic_load(&supervisor->shared->stopping))
+    if (supervisor->exited || supervisor->run->shutting_down || is_stopping(supervisor))
         health_check_cancel(check);
     notice_new_cluster(supervisor);
     supervisor->woken |= was_checking && !check->process;
@@ -341,7 +345,7 @@ static void check_health(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
     uint64_t interval_ms = client_lease_interval_ms(&run->lease), limit_ms = interval_ms / 2;
-    if (supervisor->exited || run->shutting_down || atomic_load(&supervisor->shared->stopping)) return;
+    if (supervisor->exited || run->shutting_down || is_stopping(supervisor)) return;
     if (run->lease.in_sandbox && boot_ms() < supervisor->check_ms + interval_ms) return;
     supervisor->check_ms = boot_ms();
     health_check_start(&run->check, run->args, limit_ms);
@@ -355,7 +359,7 @@ static bool is_unhealthy_holder(const struct supervisor *supervisor)
     const struct run *run = supervisor->run;
     if (!run->check.has_passed && run->check.checked_ms < supervisor->started_ms + run->check.start_period_ms)
         return false;
-    return !run->outlives_lease && !run->shutting_down && !atomic_load(&supervisor->shared->stopping) &&
+    return !run->outlives_lease && !run->shutting_down && !is_stopping(supervisor) &&
            run->check.failures >= (run->check.has_passed ? FAILED_CHECKS_MAX : FAILED_FIRST_CHECKS_MAX);
 }
 
@@ -383,8 +387,7 @@ static void apply_renewal(struct supervisor *supervisor, enum renewal_result ren
 {
     struct run *run = supervisor->run;
     struct shared *shared = supervisor->shared;
-    bool stopping = atomic_load(&shared->stopping),
-         renewed = renewal == RENEWAL_OK || renewal == RENEWAL_YIELD;
+    bool stopping = is_stopping(supervisor), renewed = renewal == RENEWAL_OK || renewal == RENEWAL_YIELD;
     supervisor->renew_ms = renewed ? client_lease_due_ms(&run->lease) : boot_ms() + run->lease.ttl_ms / 20;
     if (!supervisor->voluntary || renewal == RENEWAL_LOST) { /* otherwise the stop keeps its cause */
         snprintf(shared->result.failure, sizeof shared->result.failure, "%s", run->lease.failure);
@@ -425,7 +428,7 @@ static uint64_t next_renewal_ms(const struct supervisor *supervisor)
     const struct run *run = supervisor->run;
     bool drains = run->outlives_lease && run->shutting_down && !supervisor->shared->result.rejected;
     bool renews = drains || (supervisor->voluntary && !supervisor->shared->result.killed);
-    return atomic_load(&supervisor->shared->stopping) && !renews ? UINT64_MAX : supervisor->renew_ms;
+    return is_stopping(supervisor) && !renews ? UINT64_MAX : supervisor->renew_ms;
 }
 
 /* The grant is no longer renewed, so the wait ends by `stop_ms`, which leaves time to report the result. */
@@ -488,11 +491,11 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     atomic_store(&shared->kill_ms, UINT64_MAX);
     await_end_of_output(&supervisor, stop_ms);
     await_late_signal(&supervisor);
-    shared->ended = true;
+    atomic_store(&shared->phase, PHASE_REPORTING);
     supervisor.cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
     client_set_poll_hook(supervisor.client, NULL, cleanup_poll_hook, &supervisor);
     shared->result.release_failed = !shared_finish(shared, run, supervisor.client);
     client_close(supervisor.client);
-    shared->finished = true;
+    atomic_store(&shared->phase, PHASE_FINISHED);
     _exit(0);
 }
