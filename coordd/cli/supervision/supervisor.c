@@ -4,9 +4,9 @@
 #include "coordd/cli/signals.h"
 #include "coordd/cli/supervision/output.h"
 #include "coordd/cli/supervision/tree.h"
+#include "coordd/cli/supervision/workload.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,7 +29,8 @@ struct supervisor {
     struct shared *shared;
     struct client *client;
     bool left_cluster;
-    pid_t parent, command;
+    pid_t parent;
+    struct workload work;
     int fds[2]; /* the signalfd, and the pipe from the command's standard output */
     uint64_t started_ms, renew_ms;
     uint64_t check_ms;     /* when the last health check began, or the command if there was none */
@@ -43,49 +44,12 @@ struct supervisor {
     uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
     bool voluntary;               /* the command is being stopped while its grant is still renewed */
     bool signalled;               /* a termination signal has reached this process */
-    bool exited, childless;       /* the command has exited; no descendant remains */
+    bool childless;               /* no descendant remains */
 };
 
 static bool is_stopping(const struct supervisor *supervisor)
 {
     return atomic_load(&supervisor->shared->phase) == PHASE_STOPPING;
-}
-
-/* Runs in the forked child. A failure is reported in shared->result, which is in shared memory. */
-static _Noreturn void exec_command(struct supervisor *supervisor, pid_t parent, int output)
-{
-    char **command = supervisor->run->args->command;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent) _exit(EXIT_LOST);
-    if (supervisor->run->input >= 0) dup2(supervisor->run->input, STDIN_FILENO);
-    if (output >= 0) dup2(output, STDOUT_FILENO);
-    cli_export(supervisor->run->args); /* for coordd commands that the command itself runs */
-    signals_restore();
-    /* The process may have been stopped, or the machine suspended, since the grant was received. */
-    if (boot_ms() >= atomic_load(&supervisor->shared->stop_ms)) {
-        supervisor->shared->result.lost = true;
-        _exit(EXIT_LOST);
-    }
-    execvp(command[0], command);
-    supervisor->shared->result.error = errno;
-    _exit(EXIT_NOT_FOUND);
-}
-
-static void start_command(struct supervisor *supervisor)
-{
-    int ends[2] = {-1, -1};
-    pid_t self = getpid();
-    if (!supervisor->run->args->has_command) return;
-    if (supervisor->run->output && pipe2(ends, O_CLOEXEC)) abort();
-    supervisor->command = fork();
-    if (supervisor->command == 0) exec_command(supervisor, self, ends[1]);
-    if (supervisor->command < 0) {
-        supervisor->shared->result.error = errno;
-        supervisor->exited = supervisor->childless = true;
-    }
-    if (ends[1] >= 0) close(ends[1]);
-    if (ends[0] >= 0) fcntl(ends[0], F_SETFL, O_NONBLOCK);
-    supervisor->fds[1] = ends[0];
 }
 
 static void kill_by(struct shared *shared, uint64_t kill_ms)
@@ -120,16 +84,11 @@ static void begin_shutdown(struct supervisor *supervisor, int number)
     if (supervisor->run->stop_grace_ms) begin_grace(supervisor);
 }
 
-/* A run without a command ends as if a command had handled the signal and exited with status 0. */
-static void signal_command(struct supervisor *supervisor, int number)
+static void signal_work(struct supervisor *supervisor, int number)
 {
-    if (!supervisor->exited && signals_is_termination(number)) supervisor->shared->result.interrupted = true;
-    if (supervisor->run->args->pipe)
-        supervisor->shared->signal_due |= signals_is_termination(number);
-    else if (!supervisor->command)
-        supervisor->exited |= signals_is_termination(number);
-    else if (!supervisor->exited)
-        kill(supervisor->command, number);
+    if (!supervisor->work.exited && signals_is_termination(number))
+        supervisor->shared->result.interrupted = true;
+    supervisor->work.kind->signal(&supervisor->work, number);
 }
 
 static void hold_back_sigterm(struct supervisor *supervisor)
@@ -137,7 +96,7 @@ static void hold_back_sigterm(struct supervisor *supervisor)
     const struct run *run = supervisor->run;
     if (supervisor->grace_end_ms) return;
     supervisor->grace_end_ms = boot_ms() + run->grace_ms;
-    if (!supervisor->exited && !supervisor->shared->result.interrupted)
+    if (!supervisor->work.exited && !supervisor->shared->result.interrupted)
         cli_message(run->args, "waiting up to %s for the task to finish; a second signal interrupts it",
                     units_duration(run->grace_ms).text);
 }
@@ -148,8 +107,8 @@ static void handle_signal(struct supervisor *supervisor, int number, bool forwar
 {
     if (!forwarded) supervisor->direct_signal_ms[number] = boot_ms();
     bool duplicate =
-        supervisor->command && boot_ms() < supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS;
-    bool deliver = !supervisor->exited && !duplicate;
+        supervisor->work.command && boot_ms() < supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS;
+    bool deliver = !supervisor->work.exited && !duplicate;
     if (number == SIGTERM && deliver && supervisor->run->drain_ms && !supervisor->run->shutting_down)
         supervisor->drain_end_ms = boot_ms() + supervisor->run->drain_ms;
     if (number == SIGTERM && supervisor->drain_end_ms) deliver = false;
@@ -161,7 +120,7 @@ static void handle_signal(struct supervisor *supervisor, int number, bool forwar
     if (number == SIGTERM && supervisor->run->grace_ms)
         hold_back_sigterm(supervisor);
     else if (deliver)
-        signal_command(supervisor, number);
+        signal_work(supervisor, number);
 }
 
 /* Returns true if SIGCHLD was among the signals. */
@@ -182,8 +141,8 @@ static void reap(struct supervisor *supervisor)
     int status;
     pid_t id;
     while ((id = waitpid(-1, &status, WNOHANG)) > 0)
-        if (id == supervisor->command) {
-            supervisor->exited = true;
+        if (id == supervisor->work.command) {
+            supervisor->work.exited = true;
             if (supervisor->run->stops_leftovers) supervisor->leftovers_end_ms = boot_ms() + LEFTOVERS_MS;
             supervisor->shared->result.status = status;
         } else if (id == supervisor->run->check.process) {
@@ -213,7 +172,7 @@ static void stop_voluntarily(struct supervisor *supervisor)
 static void stop_descendants(struct supervisor *supervisor)
 {
     if (!shared_begin_stop(supervisor->shared)) return;
-    if (!supervisor->exited) supervisor->shared->result.interrupted = true;
+    if (!supervisor->work.exited) supervisor->shared->result.interrupted = true;
     if (supervisor->shared->result.rejected || getppid() != supervisor->parent)
         stop_soon(supervisor);
     else
@@ -226,7 +185,7 @@ static void stop_descendants(struct supervisor *supervisor)
 static bool is_finished(const struct supervisor *supervisor)
 {
     bool awaits_descendants = supervisor->leftovers_end_ms || is_stopping(supervisor);
-    return supervisor->exited && (supervisor->childless || !awaits_descendants);
+    return supervisor->work.exited && (supervisor->childless || !awaits_descendants);
 }
 
 /* Stops the processes that the command has left running when that is due. Returns the time of the next call. */
@@ -245,7 +204,7 @@ static uint64_t end_leftovers(struct supervisor *supervisor)
 static uint64_t end_drain(struct supervisor *supervisor)
 {
     if (boot_ms() < supervisor->drain_end_ms) return supervisor->drain_end_ms;
-    if (supervisor->drain_end_ms) signal_command(supervisor, SIGTERM);
+    if (supervisor->drain_end_ms) signal_work(supervisor, SIGTERM);
     supervisor->drain_end_ms = 0;
     return UINT64_MAX;
 }
@@ -254,37 +213,23 @@ static uint64_t end_drain(struct supervisor *supervisor)
  * answers. Returns the time of the next call. */
 static uint64_t end_grace(struct supervisor *supervisor)
 {
-    if (!supervisor->grace_end_ms || supervisor->exited) return UINT64_MAX;
+    if (!supervisor->grace_end_ms || supervisor->work.exited) return UINT64_MAX;
     if (boot_ms() < supervisor->grace_end_ms && atomic_load(&supervisor->shared->terminations) < 2)
         return supervisor->grace_end_ms;
-    if (supervisor->run->args->pipe)
-        signal_command(supervisor, SIGTERM);
+    if (supervisor->work.kind->stops_itself)
+        signal_work(supervisor, SIGTERM);
     else
         stop_descendants(supervisor);
     return UINT64_MAX;
 }
 
-/* Ends a run without a command if the grant is lost or the main process was killed. */
-static void end_without_command(struct supervisor *supervisor)
+static void follow_work(struct supervisor *supervisor)
 {
+    struct workload *work = &supervisor->work;
     struct run_result *result = &supervisor->shared->result;
-    result->lost |= result->rejected;
-    supervisor->exited |= result->main_killed || result->lost;
-}
-
-/* Ends a run with --pipe when the program has answered, or when it can no longer be waited for. */
-static void follow_program(struct supervisor *supervisor)
-{
-    struct shared *shared = supervisor->shared;
-    if (supervisor->exited) return;
-    if (shared_take_answer(shared, supervisor->run)) {
-        supervisor->exited = true;
-    } else if (shared->result.main_killed || boot_ms() >= atomic_load(&shared->kill_ms)) {
-        shared_begin_stop(shared);
-        supervisor->exited = shared->result.lost = true;
-    } else if (shared->result.malformed && !is_stopping(supervisor)) {
-        stop_voluntarily(supervisor);
-    }
+    if (!work->exited && getppid() != supervisor->parent) result->main_killed = true;
+    work->kind->follow(work);
+    if (!work->exited && result->malformed && !is_stopping(supervisor)) stop_voluntarily(supervisor);
 }
 
 /* A renewal ends the grant of a cluster that the client has left, because the new cluster rejects it. */
@@ -309,19 +254,15 @@ static int poll_hook(void *context)
     do reap(supervisor);
     while (read_signals(supervisor));
     uint64_t wake_ms = lesser(end_drain(supervisor), health_check_enforce_timeout(check));
-    if (!supervisor->exited && getppid() != supervisor->parent) supervisor->shared->result.main_killed = true;
-    if (supervisor->run->args->pipe)
-        follow_program(supervisor);
-    else if (!supervisor->command)
-        end_without_command(supervisor);
-    if (supervisor->exited || supervisor->run->shutting_down || is_stopping(supervisor))
+    follow_work(supervisor);
+    if (supervisor->work.exited || supervisor->run->shutting_down || is_stopping(supervisor))
         health_check_cancel(check);
     notice_new_cluster(supervisor);
     supervisor->woken |= was_checking && !check->process;
     struct run_result *result = &supervisor->shared->result;
     uint64_t now = boot_ms();
-    bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->interrupted);
-    bool has_work = !supervisor->childless || supervisor->run->args->pipe;
+    bool ended_by_signal = supervisor->work.exited && (WIFSIGNALED(result->status) || result->interrupted);
+    bool has_work = !supervisor->childless || supervisor->work.kind->stops_itself;
     if (has_work && (ended_by_signal || getppid() != supervisor->parent)) stop_descendants(supervisor);
     wake_ms = lesser(wake_ms, end_grace(supervisor));
     wake_ms = lesser(wake_ms, end_leftovers(supervisor));
@@ -339,19 +280,16 @@ static void pause_until(struct supervisor *supervisor, uint64_t until_ms)
     supervisor->pausing = false;
 }
 
-/* A member reports the result with its next heartbeat, so it waits for as long as that heartbeat is still in time.
- * In a sandbox, checks keep their usual interval, and the frequent heartbeats do not wait for them. */
-static void check_health(struct supervisor *supervisor)
+/* Returns false if no check is due. In a sandbox, checks keep their usual interval, unlike the renewals. */
+static bool start_health_check(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
-    uint64_t interval_ms = client_lease_interval_ms(&run->lease), limit_ms = interval_ms / 2;
-    if (supervisor->exited || run->shutting_down || is_stopping(supervisor)) return;
-    if (run->lease.in_sandbox && boot_ms() < supervisor->check_ms + interval_ms) return;
+    uint64_t interval_ms = client_lease_interval_ms(&run->lease);
+    if (supervisor->work.exited || run->shutting_down || is_stopping(supervisor)) return false;
+    if (run->lease.in_sandbox && boot_ms() < supervisor->check_ms + interval_ms) return false;
     supervisor->check_ms = boot_ms();
-    health_check_start(&run->check, run->args, limit_ms);
-    if (!run->outlives_lease || !run->check.process || run->lease.in_sandbox) return;
-    pause_until(supervisor, boot_ms() + limit_ms);
-    poll_hook(supervisor); /* the check may just have timed out */
+    health_check_start(&run->check, run->args, interval_ms / 2);
+    return true;
 }
 
 static bool is_unhealthy_holder(const struct supervisor *supervisor)
@@ -396,30 +334,39 @@ static void apply_renewal(struct supervisor *supervisor, enum renewal_result ren
     if (renewed && (!stopping || (supervisor->voluntary && !shared->result.killed)))
         shared_set_deadlines(shared, run);
     /* A program cannot be killed, so by default it keeps its term for as long as it needs to yield. */
-    if (renewal == RENEWAL_YIELD && run->args->pipe && !run->stop_grace_ms && !run->check.enabled &&
-        !stopping)
+    if (renewal == RENEWAL_YIELD && supervisor->work.kind->stops_itself && !run->stop_grace_ms &&
+        !run->check.enabled && !stopping)
         atomic_store(&shared->stop_end_ms, UINT64_MAX);
     if (renewal == RENEWAL_YIELD && !stopping) stop_voluntarily(supervisor);
     if (renewal == RENEWAL_LOST) stop_soon(supervisor);
 }
 
-static void renew(struct supervisor *supervisor)
+static void renew_grant(struct supervisor *supervisor)
+{
+    struct shared *shared = supervisor->shared;
+    uint64_t limit_ms = atomic_load(supervisor->voluntary ? &shared->kill_ms : &shared->stop_ms);
+    enum renewal_result renewal = supervisor->run->renew(supervisor->run, supervisor->client, limit_ms);
+    apply_renewal(supervisor, renewal);
+    if (renewal == RENEWAL_OK) start_health_check(supervisor);
+}
+
+/* A heartbeat reports the result of the health check, so it waits for the check for as long as it is still in time.
+ * The frequent heartbeats in a sandbox do not wait. */
+static void send_heartbeat(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
     bool had_passed = run->check.has_passed;
-    if (run->outlives_lease) check_health(supervisor);
+    if (start_health_check(supervisor) && run->check.process && !run->lease.in_sandbox) {
+        pause_until(supervisor, boot_ms() + client_lease_interval_ms(&run->lease) / 2);
+        poll_hook(supervisor); /* the check may just have timed out */
+    }
     if (is_finished(supervisor)) return;
     bool was_shutting_down = run->shutting_down;
-    uint64_t now = boot_ms(), limit_ms = atomic_load(&supervisor->shared->stop_ms);
-    if (supervisor->voluntary) limit_ms = atomic_load(&supervisor->shared->kill_ms);
-    if (run->outlives_lease) limit_ms = now + run->lease.ttl_ms;
-    enum renewal_result renewal = run->renew(run, supervisor->client, limit_ms);
-    apply_renewal(supervisor, renewal);
+    apply_renewal(supervisor, run->renew(run, supervisor->client, boot_ms() + run->lease.ttl_ms));
     /* A service that has just started needs a second result to become healthy, and to keep inherited shards. */
-    if (run->outlives_lease && run->check.has_passed && !had_passed)
+    if (run->check.has_passed && !had_passed)
         supervisor->renew_ms = lesser(supervisor->renew_ms, boot_ms() + SECOND_CHECK_MS);
-    if (run->outlives_lease && run->shutting_down != was_shutting_down) supervisor->renew_ms = 0;
-    if (renewal == RENEWAL_OK && !run->outlives_lease) check_health(supervisor);
+    if (run->shutting_down != was_shutting_down) supervisor->renew_ms = 0;
 }
 
 /* An involuntary stop ends the renewals, except that a member that shuts down must still drain. */
@@ -472,8 +419,10 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     /* clears the inherited list, since every future descendant belongs to the command */
     tree_exclude_existing();
     if (run->args->pipe) pipe_detach(); /* The program must notice when the main process dies. */
-    start_command(&supervisor);         /* before any connection exists that the command could inherit */
-    cli_hide(run->args, "keeper");      /* pkill -9 -f 'coordd lock' then misses this process too */
+    /* No connection exists yet that the command could inherit. */
+    supervisor.work = (struct workload){.kind = workload_kind_of(run->args), .run = run, .shared = shared};
+    supervisor.fds[1] = supervisor.work.kind->start(&supervisor.work);
+    cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
     supervisor.client = client_open(&run->args->cluster, error, sizeof error);
     if (!supervisor.client) abort();
     client_hold(supervisor.client);
@@ -485,8 +434,10 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
             give_up_grant(&supervisor);
         else if (boot_ms() < next_renewal_ms(&supervisor))
             pause_until(&supervisor, next_renewal_ms(&supervisor));
+        else if (run->outlives_lease)
+            send_heartbeat(&supervisor);
         else
-            renew(&supervisor);
+            renew_grant(&supervisor);
     uint64_t stop_ms = atomic_exchange(&shared->stop_ms, UINT64_MAX);
     atomic_store(&shared->kill_ms, UINT64_MAX);
     await_end_of_output(&supervisor, stop_ms);
