@@ -1,0 +1,32 @@
+/* Reports how a task of `coordd work` has ended. */
+#ifndef COORDD_CLI_TASK_REPORT_H
+#define COORDD_CLI_TASK_REPORT_H
+
+#include "coordd/cli/supervision/run.h"
+
+enum { TASK_RESULT_MAX = 65536 };
+
+struct worker_task {
+    const char *queue;
+    char id[24], token[24];
+    uint64_t length_ms;   /* how long the claim can last at most, or 0 */
+    bool is_deadline;     /* The task's deadline sets that length, and not its timeout. */
+    uint64_t received_ms; /* when the claim was read, which is the latest time at which the attempt began */
+    uint64_t limit_ms;    /* the task's timeout or deadline does not end the attempt before this time */
+};
+
+struct task_report {
+    struct run *run;
+    struct client *client;
+    const struct worker_task *task;
+    /* Internal state: */
+    bool permanent; /* The task's failure must not be retried. */
+};
+
+void worker_task_add_path(struct buffer *target, const struct worker_task *task, const char *action);
+/* Completes, fails or releases the task. Returns false if it may still be attached to the lease. */
+bool task_report_result(struct task_report *report, const struct run_result *result);
+/* Fails a task that has not run. */
+void task_report_error(struct task_report *report, const char *error);
+
+#endif
