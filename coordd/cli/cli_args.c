@@ -405,9 +405,9 @@ void cli_hide(struct cli_args *args, const char *name)
     for (size_t i = 0; i < OPERANDS_MAX; i++) copy(&args->operands[i]);
     for (size_t i = 0; i < OPTIONS_MAX; i++) copy(&args->values[i]);
     for (size_t i = 0; i < COMMON; i++) copy(common_slot(args, i));
+    for (char **word = args->command; word && *word; word++) *word = strdup(*word);
     memset(start, 0, (size_t)(end - start));
     snprintf(start, (size_t)(end - start), "%s", name);
-    args->command = NULL;
 }
 
 /* File paths are made absolute, because the child command may change its directory before it calls coordd. A pipe is replaced with the copy of its content. */

@@ -57,9 +57,9 @@ struct cli_args {
     int first_literal;
     const char *values[OPTIONS_MAX]; /* indexed like usage->options; "true" for a switch */
     char **command;
-    bool has_command; /* remains true after cli_hide */
-    bool pipe;        /* A wrapper serves a program instead of running a command; see supervision/pipe.h. */
-    char *argv_end;   /* the end of the last argument */
+    bool has_command;
+    bool pipe;      /* A wrapper serves a program instead of running a command; see supervision/pipe.h. */
+    char *argv_end; /* the end of the last argument */
 };
 
 /* Parses the command line. Returns false after --help or a usage error; the caller then exits with
@@ -72,8 +72,7 @@ bool cli_duration(const struct cli_args *args, const char *name, uint64_t defaul
  * is invalid. */
 bool cli_count(const struct cli_args *args, const char *name, unsigned long *count);
 /* Replaces this process's command line with `name` in process listings. This overwrites argv. The strings
- * in `args` are copied first, but pointers obtained earlier become invalid, and args->command becomes
- * NULL. */
+ * in `args` are copied first, but pointers obtained earlier become invalid. */
 void cli_hide(struct cli_args *args, const char *name);
 /* Exports the endpoints and the credential options as COORDD_* variables, for a child command to inherit. */
 void cli_export(struct cli_args *args);

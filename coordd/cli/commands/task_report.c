@@ -2,6 +2,7 @@
 
 #include "base/json_read.h"
 #include "coordd/cli/signals.h"
+#include "coordd/cli/supervision/waiting.h"
 #include "coordd/cli/text.h"
 
 #include <ctype.h>
@@ -10,37 +11,136 @@
 
 enum { SHORT_TAIL_MAX = 900 }; /* the output in the log, and in an error whose longer form was rejected */
 
+const json_t *worker_task_in(const struct response *claim)
+{
+    return json_array_get(json_object_get(claim->json, "tasks"), 0);
+}
+
+static uint64_t number_of(const json_t *task, const char *field)
+{
+    return (uint64_t)json_integer_value(json_object_get(task, field));
+}
+
+/* A cluster of 0.10.0 reports only the timeout, and no ends_in_ms. */
+struct worker_task worker_task_read(const struct response *claim)
+{
+    const json_t *fields = worker_task_in(claim);
+    uint64_t timeout_ms = number_of(fields, "timeout_ms"), ends_in_ms = number_of(fields, "ends_in_ms");
+    struct worker_task task = {.queue = response_string(claim, "queue"),
+                               .length_ms = ends_in_ms ? ends_in_ms : timeout_ms,
+                               .received_ms = boot_ms()};
+    task.is_deadline = json_is_string(json_object_get(fields, "deadline")) && task.length_ms != timeout_ms;
+    snprintf(task.id, sizeof task.id, "%s", json_string_value(json_object_get(fields, "id")));
+    snprintf(task.token, sizeof task.token, "%llu", (unsigned long long)number_of(fields, "token"));
+    return task;
+}
+
 void worker_task_add_path(struct buffer *target, const struct worker_task *task, const char *action)
 {
     target_add(target, "/v1/queues/%s/tasks/%s/", task->queue, task->id);
     target_add(target, "%s?token=%s", action, task->token);
 }
 
+/* --- requests --- */
+
+/* REPORT_OK also covers a task that this worker no longer owns. */
 enum report_status { REPORT_OK, REPORT_REJECTED, REPORT_FAILED };
 
-/* Reports how the task ended. A completion or failure is retried without a time limit, because a claim
- * does not expire while the cluster has no leader. REPORT_OK also covers a task that this worker no longer
- * owns. */
-static enum report_status report_task(struct task_report *report, const char *action, struct slice body,
-                                      char reason[1024])
+/* A request to queue.next, which may be sent twice. */
+struct combined {
+    struct buffer target, body;
+    struct idempotency_key key;
+};
+
+static void build_combined(struct combined *combined, const struct task_report *report, const char *action,
+                           struct slice fields)
 {
-    struct response response = {0};
+    const struct worker_task *task = report->task;
+    struct slice inside = json_inside(fields), claim = json_inside(report->next_claim);
+    target_add(&combined->target, "/v1/queues/%s/next", task->queue);
+    buffer_printf(&combined->body,
+                  "{\"%s\":[{\"id\":\"%s\",\"token\":%s,%.*s}],\"claim\":{\"lease\":\"%s\",%.*s}}",
+                  strcmp(action, "complete") == 0 ? "done" : "failed", task->id, task->token,
+                  SLICE_ARGS(inside), report->run->lease.id, SLICE_ARGS(claim));
+}
+
+/* Returns true if the report has been recorded. The first sending retries only briefly, because the claim may be the
+ * obstacle, and the report must arrive before the lease expires. */
+static bool send_combined(struct task_report *report, struct combined *combined)
+{
+    struct response *response = &report->next;
+    struct request request = {.method = "POST",
+                              .target = target_text(&combined->target),
+                              .body = buffer_slice(&combined->body),
+                              .key = &combined->key};
+    if (!combined->key.attempts) {
+        client_lease_set_timeouts(&report->run->lease, &request);
+        report->next_asked_ms = boot_ms();
+        request.until_ms = report->next_asked_ms + request.attempt_ms;
+    }
+    if (client_send(report->client, &request, response))
+        report->has_unknown_claim = response_is_truncated(response) || !response->json;
+    else
+        report->has_unknown_claim |= response->maybe_applied || response->status == 500;
+    const json_t *finished = json_array_get(json_object_get(response->json, "finished"), 0);
+    const char *code = json_string_value(json_object_get(finished, "code"));
+    bool recorded = code && (strcmp(code, "done") == 0 || strcmp(code, "failed") == 0);
+    if (report->has_unknown_claim || !worker_task_in(response)) response_free(response);
+    return recorded;
+}
+
+/* A completion or failure is retried without a time limit, because a claim does not expire while the cluster has no
+ * leader. */
+static bool send_alone(struct task_report *report, const char *action, struct slice fields,
+                       struct response *response)
+{
     struct buffer target = {0};
     worker_task_add_path(&target, report->task, action);
-    struct request request = {.method = "POST", .target = target_text(&target), .body = body};
+    struct request request = {.method = "POST", .target = target_text(&target), .body = fields};
     client_lease_set_timeouts(&report->run->lease, &request);
     if (strcmp(action, "release") != 0) request.until_ms = UINT64_MAX;
-    bool done = client_send(report->client, &request, &response);
-    bool ended = response.status == 404 || response.status == 410 || response.other_cluster;
-    enum report_status status = done || ended                                     ? REPORT_OK
-                                : response.status >= 400 && response.status < 500 ? REPORT_REJECTED
-                                                                                  : REPORT_FAILED;
-    snprintf(reason, 1024, "%s", response.reason);
-    if (!done) cli_message(report->run->args, "cannot %s task %s: %s", action, report->task->id, reason);
-    response_free(&response);
+    bool recorded = client_send(report->client, &request, response);
     buffer_free(&target);
-    return status;
+    return recorded;
 }
+
+static enum report_status status_of_failure(const struct response *response)
+{
+    if (response->status == 404 || response->status == 410 || response->other_cluster) return REPORT_OK;
+    return response->status >= 400 && response->status < 500 ? REPORT_REJECTED : REPORT_FAILED;
+}
+
+/* Only the first completion or failure carries the claim. If that request does not record it, it is repeated alone,
+ * which also gives the reason. After an unknown outcome, the stored response then shows what was claimed. */
+static enum report_status report_task(struct task_report *report, const char *action, struct slice fields,
+                                      char reason[1024])
+{
+    struct combined combined = {0};
+    struct response alone = {0};
+    bool claims = report->next_claim.size && strcmp(action, "release") != 0;
+    if (claims) build_combined(&combined, report, action, fields);
+    report->next_claim.size = 0;
+    bool recorded =
+        (claims && send_combined(report, &combined)) || send_alone(report, action, fields, &alone);
+    enum report_status status = recorded ? REPORT_OK : status_of_failure(&alone);
+    if (claims && report->has_unknown_claim && alone.status &&
+        boot_ms() < combined.key.created_ms + KEY_AGE_MAX_MS)
+        recorded |= send_combined(report, &combined);
+    snprintf(reason, 1024, "%s", alone.reason);
+    if (!recorded) cli_message(report->run->args, "cannot %s task %s: %s", action, report->task->id, reason);
+    response_free(&alone);
+    buffer_free(&combined.target);
+    buffer_free(&combined.body);
+    return recorded ? REPORT_OK : status;
+}
+
+static bool release(struct task_report *report, struct slice fields)
+{
+    char reason[1024];
+    return report_task(report, "release", fields, reason) == REPORT_OK;
+}
+
+/* --- outcomes --- */
 
 static enum report_status send_error(struct task_report *report, const char *error)
 {
@@ -155,7 +255,7 @@ static bool complete(struct task_report *report)
 static bool finish_at_limit(struct task_report *report)
 {
     const struct worker_task *task = report->task;
-    char reason[1024], body[64];
+    char body[64];
     cli_message(report->run->args, "task %s: stopped the %s because the task's %s was about to expire",
                 task->id, report->run->args->pipe ? "program" : "command",
                 task->is_deadline ? "deadline" : "timeout");
@@ -163,10 +263,10 @@ static bool finish_at_limit(struct task_report *report)
     if (!task->is_deadline) return false;
     /* The delay keeps the task from starting again before the deadline ends it. */
     snprintf(body, sizeof body, "{\"delay\":\"%llums\"}", (unsigned long long)task->length_ms);
-    return report_task(report, "release", slice_text(body), reason) == REPORT_OK;
+    return release(report, slice_text(body));
 }
 
-bool task_report_result(struct task_report *report, const struct run_result *result)
+static bool send_outcome(struct task_report *report, const struct run_result *result)
 {
     char reason[1024];
     if (result->lost && boot_ms() >= run_timeout_stop_ms(report->run)) return finish_at_limit(report);
@@ -176,8 +276,7 @@ bool task_report_result(struct task_report *report, const struct run_result *res
     }
     bool interrupted = result->interrupted && result->answer != PIPE_PERMANENT;
     bool unused = result->error || result->answer == PIPE_UNREAD || result->malformed;
-    if (unused || result->lost || result->orphaned || interrupted)
-        return report_task(report, "release", (struct slice){0}, reason) == REPORT_OK;
+    if (unused || result->lost || result->orphaned || interrupted) return release(report, (struct slice){0});
     if (result->status == 0) return complete(report);
     report->permanent = result->answer == PIPE_PERMANENT;
     if (result->answer == PIPE_CLOSED) return fail_with_output(report, "the program ended without an answer");
@@ -185,6 +284,20 @@ bool task_report_result(struct task_report *report, const struct run_result *res
         return fail_with_output(report, report->run->output->size ? "" : "no error was given");
     signals_describe_status(result->status, reason, sizeof reason);
     return fail_with_output(report, reason);
+}
+
+/* Renewals would keep an unknown task claimed forever. A supervisor that was killed may have claimed one too. */
+bool task_report_result(struct task_report *report, const struct run_result *result)
+{
+    report->has_unknown_claim = result->orphaned && !result->lost;
+    if (!send_outcome(report, result)) return false;
+    if (report->has_unknown_claim) client_lease_revoke(&report->run->lease, report->client);
+    return !report->has_unknown_claim;
+}
+
+void task_report_unused(struct task_report *report)
+{
+    release(report, (struct slice){0});
 }
 
 void task_report_error(struct task_report *report, const char *error)

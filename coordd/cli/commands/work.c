@@ -48,19 +48,35 @@ static const struct usage usage = {
          true},
         PIPE_OPTION}};
 
+/* The supervisor gets a copy of this for each task. It is followed by the task's queue and its raw JSON. */
+struct assignment {
+    struct worker_task task;
+    struct client_lease lease;
+    bool is_last;
+};
+
 struct work {
     struct cli_args *args;
     struct waiting waiting;
+    struct run run;
+    struct series series;
     struct worker_task task;
+    struct buffer output, output_tail;
+    struct buffer next_claim; /* as in struct task_report */
+    /* In the main process: */
     struct buffer task_text; /* the task's raw JSON, with all of its inputs */
-    bool text_has_queue;
-    uint64_t grace_ms;
-    int signal; /* the termination signal that this process received, or 0 */
+    bool has_offer;
+    uint64_t asked_ms; /* An offered task was not claimed before this time. It is 0 for other tasks. */
+    int signal;        /* the termination signal that this process received, or 0 */
+    /* In the supervisor: */
+    bool is_last;
+    int task_file;
+    struct response offered;
 };
 
 static bool has_task(const struct response *response)
 {
-    return json_array_size(json_object_get(response->json, "tasks")) > 0;
+    return worker_task_in(response);
 }
 
 static bool is_cancelled(const struct response *extended)
@@ -68,15 +84,19 @@ static bool is_cancelled(const struct response *extended)
     return json_is_true(json_object_get(extended->json, "cancel_requested"));
 }
 
-/* The response to a claim may have been delayed, so only a response to `extend` shows when the time limit ends.
- * The 1% allows for clock drift. Returns false if the response does not report the time left. */
+/* The task had `left_ms` at some time after `sent_ms`. The 1% allows for clock drift. */
+static void set_limit(struct worker_task *task, uint64_t sent_ms, uint64_t left_ms)
+{
+    task->limit_ms = lesser(sent_ms + left_ms - left_ms / 100, task->received_ms + task->length_ms);
+}
+
+/* Returns false if the response does not report the time left. */
 static bool read_limit(struct worker_task *task, const struct response *extended)
 {
     uint64_t left_ms = response_number(extended, "ends_in_ms");
     if (!left_ms) left_ms = response_number(extended, "timeout_left_ms");
-    if (!left_ms) return false;
-    task->limit_ms = lesser(extended->sent_ms + left_ms - left_ms / 100, task->received_ms + task->length_ms);
-    return true;
+    if (left_ms) set_limit(task, extended->sent_ms, left_ms);
+    return left_ms;
 }
 
 static void set_timeout(struct run *run, const struct worker_task *task)
@@ -107,14 +127,29 @@ static enum renewal_result extend(struct run *run, struct client *client, uint64
     return renewal;
 }
 
+/* An offer is the time of the claim, followed by its response. */
 static bool finish(struct run *run, struct client *client, const struct run_result *result)
 {
-    const struct work *work = run->context;
-    return task_report_result(&(struct task_report){.run = run, .client = client, .task = &work->task},
-                              result);
+    struct work *work = run->context;
+    struct task_report report = {.run = run, .client = client, .task = &work->task};
+    if (work->series.may_acquire && !work->is_last && result->answer != PIPE_CLOSED)
+        report.next_claim = buffer_slice(&work->next_claim);
+    bool keeps_lease = task_report_result(&report, result);
+    response_free(&work->offered);
+    work->offered = report.next;
+    if (has_task(&work->offered)) {
+        buffer_add_u64le(&work->series.offer, report.next_asked_ms);
+        buffer_add_slice(&work->series.offer, buffer_slice(&work->offered.body));
+    }
+    return keeps_lease;
 }
 
-/* --- in the main process --- */
+static void release_offer(struct run *run, struct client *client)
+{
+    const struct work *work = run->context;
+    struct worker_task task = worker_task_read(&work->offered);
+    task_report_unused(&(struct task_report){.run = run, .client = client, .task = &task});
+}
 
 static int memory_file(struct slice text)
 {
@@ -127,24 +162,13 @@ static int memory_file(struct slice text)
     return file;
 }
 
-/* The file needs no writable directory, and disappears however this process ends. Its path names this process,
- * so it also works in programs that close the descriptors that they inherit. */
-static int export_task_file(const struct work *work)
-{
-    char path[64];
-    int file = memory_file(buffer_slice(&work->task_text));
-    snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), file);
-    setenv("COORD_TASK_FILE", path, 1);
-    return file;
-}
-
 /* Returns an in-memory file with the payload. Without --json, a string is written without quotes and null
  * is written as nothing. Everything else is written as compact JSON, which is easy to handle in a shell. */
-static int payload_file(const struct work *work)
+static int payload_file(const struct work *work, struct slice task)
 {
     struct arena arena = {0};
     struct buffer text = {0};
-    struct slice payload = json_member(buffer_slice(&work->task_text), "payload", &arena);
+    struct slice payload = json_member(task, "payload", &arena);
     bool string = payload.data[0] == '"', none = payload.data[0] == 'n';
     if (string && !work->args->json)
         buffer_add_slice(&text, json_unquote(payload, &arena));
@@ -156,51 +180,84 @@ static int payload_file(const struct work *work)
     return file;
 }
 
+/* In the supervisor, the task's queue points into the message. */
+static void begin_task(struct run *run, struct slice message)
+{
+    struct work *work = run->context;
+    struct assignment assignment;
+    memcpy(&assignment, message.data, sizeof assignment);
+    message = slice_skip(message, sizeof assignment);
+    work->task = assignment.task;
+    work->task.queue = (const char *)slice_take_until(&message, 0).data;
+    work->is_last = assignment.is_last;
+    work->output.size = work->output_tail.size = 0;
+    run->lease = assignment.lease;
+    set_timeout(run, &work->task);
+    if (!work->args->has_command) return;
+    if (run->input >= 0) {
+        close(run->input);
+        close(work->task_file);
+    }
+    run->input = payload_file(work, message);
+    work->task_file = memory_file(message);
+}
+
+/* The task's file needs no writable directory, and disappears however the supervisor ends. Its path names the
+ * supervisor, so it also works in programs that close the descriptors that they inherit. */
+static void export_variables(const struct run *run)
+{
+    const struct work *work = run->context;
+    char path[64];
+    snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)getppid(), work->task_file);
+    setenv("COORD_TASK_FILE", path, 1);
+    setenv("COORD_QUEUE", work->task.queue, 1);
+    setenv("COORD_TASK", work->task.id, 1);
+    setenv("COORD_LEASE", run->lease.id, 1);
+    run_export_token(run, work->task.token);
+}
+
+/* --- in the main process --- */
+
 /* The claim names the queue outside the task. */
-static void add_task_line(struct buffer *line, const struct work *work)
+static void add_task_line(struct buffer *line, const struct work *work, const struct response *grant)
 {
     struct arena arena = {0};
     json_copy_text(buffer_slice(&work->task_text), JSON_ONE_LINE, &arena, line);
     arena_free(&arena);
-    if (work->text_has_queue) return;
+    if (json_object_get(worker_task_in(grant), "queue")) return;
     line->size--;
     buffer_add_text(line, ",\"queue\":");
     json_text(&(struct json){.out = line}, slice_text(work->task.queue));
     buffer_add_byte(line, '}');
 }
 
-static struct run_result run_task(struct work *work)
+static void write_assignment(struct work *work, bool is_last)
 {
-    struct buffer output = {0}, output_tail = {0}, line = {0};
-    if (work->args->pipe) add_task_line(&line, work);
-    struct run run = {.args = work->args,
-                      .lease = work->waiting.lease,
-                      .input = payload_file(work),
-                      .output = &output,
-                      .output_max = TASK_RESULT_MAX,
-                      .output_tail = &output_tail,
-                      .grace_ms = work->grace_ms,
-                      .exits_after_signal = true,
-                      .pipe_use = PIPE_FOR_TASK,
-                      .pipe_line = buffer_slice(&line),
-                      .context = work,
-                      .renew = extend,
-                      .finish = finish};
-    set_timeout(&run, &work->task);
-    setenv("COORD_QUEUE", work->task.queue, 1);
-    setenv("COORD_TASK", work->task.id, 1);
-    run_export_token(&run, work->task.token);
-    setenv("COORD_LEASE", run.lease.id, 1);
-    int task_file = export_task_file(work);
-    struct run_result result = run_command(&run);
-    work->waiting.lease = run.lease;
+    struct buffer *message = &work->series.message;
+    struct assignment assignment = {.task = work->task, .lease = work->waiting.lease, .is_last = is_last};
+    message->size = 0;
+    buffer_add(message, &assignment, sizeof assignment);
+    buffer_add(message, work->task.queue, strlen(work->task.queue) + 1);
+    if (work->args->has_command) buffer_add_slice(message, buffer_slice(&work->task_text));
+}
+
+static struct run_result run_task(struct work *work, const struct response *grant, bool is_last)
+{
+    struct run *run = &work->run;
+    struct buffer line = {0};
+    if (work->args->pipe) add_task_line(&line, work, grant);
+    run->pipe_line = buffer_slice(&line);
+    run->lease = work->waiting.lease;
+    work->output.size = work->output_tail.size = 0;
+    set_timeout(run, &work->task);
+    write_assignment(work, is_last);
+    if (!run_has_supervisor(run)) waiting_close(&work->waiting);
+    struct run_result result = run_command(run);
+    work->waiting.lease = run->lease;
     /* Abandon the lease in these cases. It expires on its own, with everything still attached to it. */
     if (result.lost || result.release_failed) *work->waiting.lease.id = 0;
-    close(run.input);
-    close(task_file);
+    work->has_offer = result.has_offer;
     buffer_free(&line);
-    buffer_free(&output);
-    buffer_free(&output_tail);
     return result;
 }
 
@@ -235,33 +292,18 @@ static bool fetch_inputs(struct work *work, struct slice task)
     return false;
 }
 
-static uint64_t number_of(const json_t *task, const char *field)
-{
-    return (uint64_t)json_integer_value(json_object_get(task, field));
-}
-
-/* The task's queue points into the response. A cluster of 0.10.0 reports only the timeout, and no ends_in_ms. */
-static void read_task(struct work *work, const struct response *grant)
-{
-    const json_t *fields = json_array_get(json_object_get(grant->json, "tasks"), 0);
-    uint64_t timeout_ms = number_of(fields, "timeout_ms"), ends_in_ms = number_of(fields, "ends_in_ms");
-    struct worker_task *task = &work->task;
-    *task = (struct worker_task){.queue = response_string(grant, "queue"),
-                                 .length_ms = ends_in_ms ? ends_in_ms : timeout_ms,
-                                 .received_ms = boot_ms()};
-    task->is_deadline = json_is_string(json_object_get(fields, "deadline")) && task->length_ms != timeout_ms;
-    snprintf(task->id, sizeof task->id, "%s", json_string_value(json_object_get(fields, "id")));
-    snprintf(task->token, sizeof task->token, "%llu", (unsigned long long)number_of(fields, "token"));
-    work->text_has_queue = json_object_get(fields, "queue") != NULL;
-}
-
 /* Takes the task from a claim. Returns false if its command must not start. */
 static bool confirm(struct waiting *waiting, const struct response *grant)
 {
     struct work *work = waiting->context;
-    read_task(work, grant);
+    work->task = worker_task_read(grant);
     if (!fetch_inputs(work, first_task(buffer_slice(&grant->body)))) return false;
     if (!work->task.length_ms) return true;
+    /* If the claim has waited or was delayed, only a response to `extend` shows when its time limit ends. */
+    if (work->asked_ms && boot_ms() < work->asked_ms + work->task.length_ms / 100) {
+        set_limit(&work->task, work->asked_ms, work->task.length_ms);
+        return true;
+    }
     struct response response = {0};
     struct buffer target = {0};
     worker_task_add_path(&target, &work->task, "extend");
@@ -273,30 +315,52 @@ static bool confirm(struct waiting *waiting, const struct response *grant)
     return may_start;
 }
 
+/* Returns true if the previous report has claimed a task that can start. */
+static bool take_offer(struct work *work, struct response *grant)
+{
+    if (!work->has_offer) return false;
+    if (!waiting_resume(&work->waiting) || !run_take_offer(&work->series)) {
+        *work->waiting.lease.id = 0; /* The supervisor releases the task, but that may fail. */
+        run_end_series(&work->series);
+        return false;
+    }
+    struct slice offer = buffer_slice(&work->series.offer);
+    take_u64le(&offer, &work->asked_ms);
+    buffer_add_slice(&grant->body, offer);
+    grant->json = client_json(offer);
+    bool accepted = waiting_accept(&work->waiting, grant);
+    work->asked_ms = 0;
+    return accepted;
+}
+
 /* Claims and runs one task. Returns false if the worker must stop, with the exit code in *code. */
-static bool next_task(struct work *work, const char *target, uint64_t wait_ms, int *code)
+static bool next_task(struct work *work, const char *target, uint64_t wait_ms, bool is_last, int *code)
 {
     struct response response = {0};
-    *code = EXIT_FAILED;
-    if (!waiting_open(&work->waiting)) return false;
-    *code = waiting_for(&work->waiting, target, wait_ms, &response);
+    *code = take_offer(work, &response) ? 0 : waiting_for(&work->waiting, target, wait_ms, &response);
     if (*code) {
         if (*code == EXIT_TIMEOUT && !work->waiting.timed_out)
             *code = EXIT_DONE;
         else if (*code == EXIT_TIMEOUT)
             *code = cli_failed(work->args, &response);
-        waiting_end(&work->waiting);
         response_free(&response);
         return false;
     }
-    waiting_close(&work->waiting);
-    struct run_result result = run_task(work);
-    if (result.error) *code = run_exit_code(&(struct run){.args = work->args}, &result, "");
+    struct run_result result = run_task(work, &response, is_last);
+    if (result.error) *code = run_exit_code(&work->run, &result, "");
     response_free(&response);
     work->signal = result.signal;
     bool is_ready = !work->args->pipe || result.error || result.signal || pipe_is_ready(work->args);
-    if (pipe_is_malformed()) *code = EXIT_FAILED;
-    return is_ready && !result.error && !result.signal;
+    bool is_open = work->waiting.client || waiting_open(&work->waiting);
+    if (pipe_is_malformed() || !is_open) *code = EXIT_FAILED;
+    return is_ready && is_open && !result.error && !result.signal;
+}
+
+/* Revoking the lease would cost an offered task one of its attempts. */
+static void end_series(struct waiting *waiting)
+{
+    struct work *work = waiting->context;
+    run_end_series(&work->series);
 }
 
 static bool check_order(const struct cli_args *args)
@@ -317,26 +381,41 @@ static void warn_about_commas(const struct cli_args *args)
 }
 
 /* A single queue uses its own route. Several names may not fit into a URL. */
-static void build_claim(const struct work *work, struct buffer *target, struct buffer *body)
+static void build_claim(struct work *work, struct buffer *target)
 {
     const char *const *queues = work->args->operands, *order = cli_option(work->args, "order");
-    if (!queues[1]) {
-        target_add(target, "/v1/queues/%s/claim?worker=%s", queues[0], work->waiting.owner);
-        return;
-    }
-    target_add(target, "/v1/claims?worker=%s&order=%s", work->waiting.owner, order ? order : "fair");
-    struct json json = {.out = body};
+    struct json json = {.out = &work->next_claim};
     json_open(&json, '{');
-    json_open_field(&json, "queues", '[');
-    for (; *queues; queues++) json_text(&json, slice_text(*queues));
-    json_close(&json, ']');
+    json_string_field(&json, "worker", work->waiting.owner);
+    if (queues[1]) {
+        json_string_field(&json, "order", order ? order : "fair");
+        json_open_field(&json, "queues", '[');
+        for (size_t i = 0; queues[i]; i++) json_text(&json, slice_text(queues[i]));
+        json_close(&json, ']');
+    }
     json_close(&json, '}');
+    if (queues[1]) {
+        target_add(target, "/v1/claims");
+        work->waiting.body = buffer_slice(&work->next_claim);
+    } else {
+        target_add(target, "/v1/queues/%s/claim?worker=%s", queues[0], work->waiting.owner);
+    }
+}
+
+static void free_work(struct work *work)
+{
+    buffer_free(&work->series.message);
+    buffer_free(&work->series.offer);
+    buffer_free(&work->output);
+    buffer_free(&work->output_tail);
+    buffer_free(&work->next_claim);
+    buffer_free(&work->task_text);
 }
 
 int work_command(int argc, char **argv)
 {
     struct cli_args args;
-    struct buffer target = {0}, body = {0};
+    struct buffer target = {0};
     int code = EXIT_FAILED;
     uint64_t wait_ms, grace_ms;
     unsigned long left;
@@ -346,27 +425,37 @@ int work_command(int argc, char **argv)
         return code;
     warn_about_commas(&args);
     const char *worker = cli_option(&args, "worker");
-    struct work work = {.args = &args,
-                        .grace_ms = grace_ms,
-                        .waiting = {.args = &args,
-                                    .owner = worker ? worker : waiting_default_owner(),
-                                    .description = "a task",
-                                    .may_idle = true,
-                                    .pacing = RETRY_AT_ANY_PLACE,
-                                    .is_granted = has_task,
-                                    .retry_code = "queue_not_found",
-                                    .confirm = confirm,
-                                    .context = &work}};
-    struct client *client = cli_client(&args);
-    if (!client) return EXIT_FAILED;
-    build_claim(&work, &target, &body);
-    work.waiting.body = buffer_slice(&body);
-    client_close(client);
-    while (next_task(&work, target_text(&target), wait_ms, &code) && (!left || --left)) continue;
-    if (*work.waiting.lease.id && waiting_open(&work.waiting)) waiting_end(&work.waiting);
+    struct work work = {
+        .args = &args,
+        .series = {.begin = begin_task, .export_variables = export_variables, .release_offer = release_offer},
+        .waiting = {.args = &args,
+                    .owner = worker ? worker : waiting_default_owner(),
+                    .description = "a task",
+                    .may_idle = true,
+                    .pacing = RETRY_AT_ANY_PLACE,
+                    .is_granted = has_task,
+                    .retry_code = "queue_not_found",
+                    .confirm = confirm,
+                    .before_end = end_series,
+                    .context = &work}};
+    work.run = (struct run){.args = &args,
+                            .input = -1,
+                            .output = &work.output,
+                            .output_max = TASK_RESULT_MAX,
+                            .output_tail = &work.output_tail,
+                            .grace_ms = grace_ms,
+                            .exits_after_signal = true,
+                            .pipe_use = PIPE_FOR_TASK,
+                            .series = &work.series,
+                            .context = &work,
+                            .renew = extend,
+                            .finish = finish};
+    if (!waiting_open(&work.waiting)) return EXIT_FAILED;
+    build_claim(&work, &target);
+    while (next_task(&work, target_text(&target), wait_ms, left == 1, &code) && (!left || --left)) continue;
+    if (work.waiting.client) waiting_end(&work.waiting);
     buffer_free(&target);
-    buffer_free(&body);
-    buffer_free(&work.task_text);
+    free_work(&work);
     if (work.signal) signals_exit(work.signal);
     return code;
 }

@@ -5,6 +5,7 @@
 #include "coordd/cli/supervision/tree.h"
 
 #include <errno.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -74,11 +75,18 @@ static bool is_stuck(const struct shared *shared)
     return !has_ended(shared) && kill_ms != UINT64_MAX && boot_ms() >= kill_ms + STUCK_MS;
 }
 
-/* If the release takes longer than RELEASE_WAIT_MS, the supervisor finishes it on its own. */
-static _Noreturn void exit_after_release(pid_t supervisor, int number)
+/* If a release takes longer than RELEASE_WAIT_MS, the supervisor finishes it on its own. */
+static void dismiss(pid_t supervisor, struct shared *shared)
 {
+    atomic_store(&shared->dismissed, true);
+    kill(supervisor, SIGCHLD);
     for (uint64_t end_ms = boot_ms() + RELEASE_WAIT_MS; !reap(supervisor) && boot_ms() < end_ms;)
         usleep(10000);
+}
+
+static _Noreturn void exit_after_release(pid_t supervisor, struct shared *shared, int number)
+{
+    dismiss(supervisor, shared);
     signals_exit(number);
 }
 
@@ -115,9 +123,11 @@ static void serve_program(const struct run *run, struct shared *shared, pid_t su
     if (changed || answer != PIPE_WORKING) kill(supervisor, SIGCHLD);
 }
 
-static void wait_for(const struct run *run, pid_t supervisor, struct shared *shared, const sigset_t *signals)
+/* Returns true if the supervisor stays for the next run. */
+static bool wait_for(const struct run *run, pid_t supervisor, struct shared *shared, const sigset_t *signals)
 {
     uint64_t exit_ms = UINT64_MAX;
+    bool exited;
     int pending = run->args->pipe ? signalfd(-1, signals, SFD_CLOEXEC) : -1;
     if (run->args->pipe) lend_grant(run, shared, supervisor);
     do {
@@ -130,14 +140,17 @@ static void wait_for(const struct run *run, pid_t supervisor, struct shared *sha
         }
         struct timespec limit = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
         int number = sigtimedwait(signals, &info, &limit);
-        if (has_ended(shared) && signals_is_termination(number)) exit_after_release(supervisor, number);
+        if (has_ended(shared) && signals_is_termination(number))
+            exit_after_release(supervisor, shared, number);
         if (number < 0 && has_ended(shared) && boot_ms() >= exit_ms)
-            exit_after_release(supervisor, shared->result.signal);
+            exit_after_release(supervisor, shared, shared->result.signal);
         if (run->exits_after_signal && signals_is_termination(number))
             exit_ms = boot_ms() + (number == SIGTERM && exit_ms == UINT64_MAX ? run->grace_ms : 0);
         if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, shared);
-    } while (!reap(supervisor));
+        exited = reap(supervisor);
+    } while (!exited && atomic_load(&shared->phase) != PHASE_IDLE);
     if (pending >= 0) close(pending);
+    return !exited;
 }
 
 /* The answer to an abandoned task must not be taken for the next task's. Returns a termination signal, or 0. */
@@ -188,26 +201,77 @@ static void report_kill(const struct run *run, const struct run_result *result)
                 result->grace_expired ? "within the grace period" : "in time");
 }
 
-struct run_result run_command(struct run *run)
+void run_end_series(struct series *series)
 {
-    const sigset_t *signals = signals_block();
-    struct shared *shared =
-        mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (shared == MAP_FAILED) abort();
-    shared_set_deadlines(shared, run);
+    if (series->supervisor && waitpid(series->supervisor, NULL, WNOHANG) == 0)
+        dismiss(series->supervisor, series->shared);
+    series->supervisor = 0;
+    if (!series->shared) return;
+    if (series->shared->mailbox >= 0) close(series->shared->mailbox);
+    munmap(series->shared, sizeof *series->shared);
+    series->shared = NULL;
+}
+
+bool run_has_supervisor(struct run *run)
+{
+    struct series *series = run->series;
+    if (series->supervisor && waitpid(series->supervisor, NULL, WNOHANG) != 0) series->supervisor = 0;
+    if (strcmp(series->cluster, run->args->cluster.id) != 0) run_end_series(series);
+    return series->supervisor;
+}
+
+bool run_take_offer(struct series *series)
+{
+    if (!series->shared || !atomic_exchange(&series->shared->offers, false)) return false;
+    shared_read_mail(series->shared, &series->offer);
+    return true;
+}
+
+static void prepare_supervisor(const struct run *run, struct series *series)
+{
+    run_end_series(series);
+    series->shared =
+        mmap(NULL, sizeof *series->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (series->shared == MAP_FAILED) abort();
+    series->shared->mailbox = run->series ? memfd_create("mailbox", MFD_CLOEXEC) : -1;
+    memcpy(series->cluster, run->args->cluster.id, sizeof series->cluster);
     tree_exclude_existing();
     prctl(PR_SET_CHILD_SUBREAPER, 1);
+}
+
+/* Hands the run to the waiting supervisor, or to a new one. Returns false if none can be created. */
+static bool begin_run(struct run *run, struct series *series)
+{
+    if (!series->supervisor) prepare_supervisor(run, series);
+    struct shared *shared = series->shared;
+    size_t from = offsetof(struct shared, mail_size);
+    memset((char *)shared + from, 0, offsetof(struct shared, text) - from);
+    shared_set_deadlines(shared, run);
+    if (run->series) shared_write_mail(shared, buffer_slice(&series->message));
+    atomic_store(&shared->phase, PHASE_WORKING);
+    if (series->supervisor) {
+        kill(series->supervisor, SIGCHLD);
+        return true;
+    }
     fflush(NULL);
     pid_t self = getpid(), supervisor = fork();
     if (supervisor == 0) supervisor_main(run, shared, self);
-    if (supervisor < 0)
-        shared->result.error = errno;
-    else
-        wait_for(run, supervisor, shared, signals);
+    if (supervisor < 0) shared->result.error = errno;
+    if (supervisor > 0) series->supervisor = supervisor;
+    return supervisor > 0;
+}
+
+struct run_result run_command(struct run *run)
+{
+    const sigset_t *signals = signals_block();
+    struct series only = {0}, *series = run->series ? run->series : &only;
+    if (begin_run(run, series) && !wait_for(run, series->supervisor, series->shared, signals))
+        series->supervisor = 0;
+    struct shared *shared = series->shared;
     run->lease.sent_ms = shared->sent_ms;
-    if (atomic_load(&shared->phase) != PHASE_FINISHED) finish_for_supervisor(run, shared);
+    if (atomic_load(&shared->phase) < PHASE_FINISHED) finish_for_supervisor(run, shared);
     struct run_result result = shared->result;
-    munmap(shared, sizeof *shared);
+    if (!run->series) run_end_series(&only);
     if (result.killed && run->args->has_command) report_kill(run, &result);
     if (run->args->pipe && !result.error && result.answer == PIPE_WORKING) report_abandonment(run, &result);
     return result;

@@ -19,7 +19,9 @@
  * The surviving process, if there is one, releases the grant.
  *
  * With --pipe there is no COMMAND, and the main process serves a program instead (pipe.h). The reply 0 takes the place
- * of SIGTERM. Where a command would be killed, the wrapper abandons the grant, which then expires. */
+ * of SIGTERM. Where a command would be killed, the wrapper abandons the grant, which then expires.
+ *
+ * A worker's runs form a series, which shares one supervisor and therefore its connections. */
 #ifndef COORDD_CLI_RUN_H
 #define COORDD_CLI_RUN_H
 
@@ -42,8 +44,28 @@ struct run_result {
     bool orphaned;           /* the supervisor was killed, so the captured output is lost */
     bool main_killed;        /* the main process died before the command did */
     bool release_failed;     /* the grant could not be released and will end with its lease */
+    bool has_offer;          /* the supervisor has attached the next grant to the lease; see run_take_offer */
     enum pipe_answer answer; /* with --pipe; PIPE_WORKING means that the grant was abandoned */
     bool malformed;          /* the program has violated the protocol of --pipe */
+};
+
+struct run;
+
+/* The supervisor of a series stays after a run, unless the run has left processes or a grant behind, or a signal has
+ * arrived. Its `finish` callback may then acquire the next grant, which it offers to the main process. If that process
+ * is paused, killed or about to exit, the supervisor releases the grant again. */
+struct series {
+    struct buffer message; /* The main process describes each run in it. */
+    /* These callbacks run in the supervisor. `begin` applies the message to the supervisor's copy of the run. */
+    void (*begin)(struct run *run, struct slice message);
+    void (*export_variables)(const struct run *run); /* in the command's process, before exec */
+    void (*release_offer)(struct run *run, struct client *client);
+    bool may_acquire;    /* The supervisor sets this for `finish`. */
+    struct buffer offer; /* `finish` describes the next grant in it, and run_take_offer copies it. */
+    /* Internal state: */
+    pid_t supervisor; /* 0 if there is none */
+    struct shared *shared;
+    char cluster[CLUSTER_ID_SIZE]; /* the cluster that the supervisor expects */
 };
 
 struct run {
@@ -72,6 +94,7 @@ struct run {
     enum pipe_use
         pipe_use; /* With --pipe, the program gets `pipe_line`, and its answer's text is the output. */
     struct slice pipe_line;
+    struct series *series; /* NULL: this is the only run */
     void *context;
     /* Both callbacks run in the supervisor, so the main process does not see what they change in memory.
      * If the supervisor was killed, the main process calls `finish` instead. An abandoned grant gets no such call. `finish` returns false if it
@@ -85,8 +108,15 @@ bool run_is_possible(const struct cli_args *args);
 /* Returns the boot_ms time at which the command gets SIGTERM because of run->timeout_ms, or UINT64_MAX if
  * there is no timeout. */
 uint64_t run_timeout_stop_ms(const struct run *run);
-/* Runs the command and waits for it to end. Afterwards, run->lease reflects the last renewal. */
+/* Runs the command and waits for it to end. Afterwards, run->lease reflects the last renewal. The caller must have
+ * closed its connections, which a new supervisor would inherit, unless run_has_supervisor has just returned true. */
 struct run_result run_command(struct run *run);
+/* Returns true if the supervisor of the previous run in the series will also serve the next one. */
+bool run_has_supervisor(struct run *run);
+/* Takes over the offered grant. After false, the supervisor has tried to release it, and the lease must be abandoned. */
+bool run_take_offer(struct series *series);
+/* Ends the supervisor, which first releases a grant that it offers. This waits for only a few seconds. */
+void run_end_series(struct series *series);
 /* Prints why the command was stopped after its grant was lost. `description` names the grant. */
 void run_report_loss(const struct run *run, const struct run_result *result, const char *description);
 /* Sets COORD_FENCING_TOKEN, its alias COORD_TOKEN and COORD_CLUSTER for the command. */

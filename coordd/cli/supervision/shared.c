@@ -3,6 +3,7 @@
 #include "coordd/cli/supervision/tree.h"
 
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -15,6 +16,20 @@ uint64_t run_timeout_stop_ms(const struct run *run)
     uint64_t margin_ms = run->is_deadline ? lesser(run->timeout_ms / 10, STOP_GRACE_MS)
                                           : lesser(run->timeout_ms / 4, STOP_GRACE_MS * 3 / 2);
     return run->started_ms + run->timeout_ms - margin_ms;
+}
+
+void shared_write_mail(struct shared *shared, struct slice mail)
+{
+    if (pwrite(shared->mailbox, mail.data, mail.size, 0) != (ssize_t)mail.size) abort();
+    shared->mail_size = mail.size;
+}
+
+void shared_read_mail(const struct shared *shared, struct buffer *mail)
+{
+    size_t size = shared->mail_size;
+    mail->size = 0;
+    if (pread(shared->mailbox, buffer_reserve(mail, size), size, 0) != (ssize_t)size) abort();
+    mail->size = size;
 }
 
 bool shared_begin_stop(struct shared *shared)

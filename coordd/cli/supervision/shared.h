@@ -14,12 +14,18 @@ enum phase {
     PHASE_WORKING,
     PHASE_STOPPING,  /* Either process has sent SIGTERM. */
     PHASE_REPORTING, /* The work has ended, and the supervisor runs the `finish` callback. */
-    PHASE_FINISHED
+    PHASE_FINISHED,  /* The supervisor is exiting. */
+    PHASE_IDLE       /* Instead, it waits until the main process begins the next run of the series. */
 };
 
 /* The memory that the main process and the supervisor share. All times are boot_ms values. */
 struct shared {
     _Atomic enum phase phase;
+    int mailbox;           /* in a series, the in-memory file with the latest message or offer */
+    atomic_bool dismissed; /* The series has ended. */
+    atomic_bool offers;    /* The process that clears this is responsible for the offered grant. */
+    /* Each run begins with zeroes from here up to `text`. */
+    size_t mail_size;
     _Atomic uint64_t stop_ms, kill_ms; /* when the command gets SIGTERM and SIGKILL; UINT64_MAX: never */
     _Atomic uint64_t stop_end_ms;      /* when a voluntary stop must have ended; 0: there is none */
     _Atomic uint64_t sent_ms;          /* client_lease.sent_ms of the last renewal */
@@ -28,9 +34,13 @@ struct shared {
     atomic_bool malformed;             /* With --pipe, the main process reports the rest of these fields. */
     _Atomic enum pipe_answer answer;
     size_t text_size;
-    char text[PIPE_TEXT_MAX];
     struct run_result result;
+    char text[PIPE_TEXT_MAX];
 };
+
+/* Neither function waits for the other process, which may be paused. */
+void shared_write_mail(struct shared *shared, struct slice mail);
+void shared_read_mail(const struct shared *shared, struct buffer *mail);
 
 /* Enters PHASE_STOPPING. Returns false if the run has already left PHASE_WORKING. */
 bool shared_begin_stop(struct shared *shared);

@@ -2,6 +2,7 @@
 
 #include "base/units.h"
 #include "coordd/cli/signals.h"
+#include "coordd/cli/supervision/descriptors.h"
 #include "coordd/cli/supervision/output.h"
 #include "coordd/cli/supervision/tree.h"
 #include "coordd/cli/supervision/workload.h"
@@ -16,6 +17,8 @@
 #include <unistd.h>
 
 enum {
+    OFFER_MS = 3000, /* how long the main process has to take the next grant */
+    IDLE_POLL_MS = 60000,
     LEFTOVERS_MS = 500,     /* time for processes that end by themselves after the command, such as tee */
     SECOND_CHECK_MS = 1000, /* the pause after the first health check that a member passes */
     FAILED_CHECKS_MAX = 2,  /* a holder gives up after this many failed health checks in a row */
@@ -41,10 +44,11 @@ struct supervisor {
     bool pausing, woken; /* pause_until is running; something has happened that ends the pause */
     /* When each signal last arrived from a sender other than the main process. */
     uint64_t direct_signal_ms[_NSIG];
-    uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
-    bool voluntary;               /* the command is being stopped while its grant is still renewed */
-    bool signalled;               /* a termination signal has reached this process */
-    bool childless;               /* no descendant remains */
+    uint64_t cleanup_deadline_ms;        /* when to abandon the release if the main process has exited */
+    bool voluntary;                      /* the command is being stopped while its grant is still renewed */
+    bool signalled;                      /* a termination signal has reached this process */
+    struct signalfd_siginfo idle_signal; /* a termination signal that has arrived between two runs */
+    bool childless;                      /* no descendant remains */
 };
 
 static bool is_stopping(const struct supervisor *supervisor)
@@ -405,9 +409,141 @@ static void await_late_signal(struct supervisor *supervisor)
              poll(&(struct pollfd){.fd = supervisor->fds[0], .events = POLLIN}, 1, DUPLICATE_SIGNAL_MS) > 0);
 }
 
+/* A command does not start after a termination signal, because it would not receive one that went to the whole job. */
+static void begin_run(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    struct shared *shared = supervisor->shared;
+    struct signalfd_siginfo early = supervisor->idle_signal;
+    *supervisor =
+        (struct supervisor){.run = run,
+                            .shared = shared,
+                            .client = supervisor->client,
+                            .parent = supervisor->parent,
+                            .work = {.kind = workload_kind_of(run->args), .run = run, .shared = shared},
+                            .fds = {supervisor->fds[0], -1}};
+    if (run->series) {
+        shared_read_mail(shared, &run->series->message);
+        run->series->offer.size = 0;
+        run->series->begin(run, buffer_slice(&run->series->message));
+    }
+    if (early.ssi_signo && !supervisor->work.kind->stops_itself)
+        supervisor->work.exited = shared->result.interrupted = true;
+    else
+        supervisor->fds[1] = supervisor->work.kind->start(&supervisor->work);
+    if (early.ssi_signo)
+        handle_signal(supervisor, (int)early.ssi_signo, (pid_t)early.ssi_pid == supervisor->parent);
+}
+
+static void supervise(struct supervisor *supervisor)
+{
+    struct shared *shared = supervisor->shared;
+    supervisor->started_ms = supervisor->check_ms = boot_ms();
+    supervisor->renew_ms = client_lease_due_ms(&supervisor->run->lease);
+    client_set_poll_hook(supervisor->client, supervisor->fds, poll_hook, supervisor);
+    while (poll_hook(supervisor) >= 0)
+        if (is_unhealthy_holder(supervisor))
+            give_up_grant(supervisor);
+        else if (boot_ms() < next_renewal_ms(supervisor))
+            pause_until(supervisor, next_renewal_ms(supervisor));
+        else if (supervisor->run->outlives_lease)
+            send_heartbeat(supervisor);
+        else
+            renew_grant(supervisor);
+    uint64_t stop_ms = atomic_exchange(&shared->stop_ms, UINT64_MAX);
+    atomic_store(&shared->kill_ms, UINT64_MAX);
+    await_end_of_output(supervisor, stop_ms);
+    await_late_signal(supervisor);
+}
+
+static void begin_cleanup(struct supervisor *supervisor)
+{
+    supervisor->cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
+    client_set_poll_hook(supervisor->client, NULL, cleanup_poll_hook, supervisor);
+}
+
+/* --- between the runs of a series --- */
+
+static bool is_dismissed(const struct supervisor *supervisor)
+{
+    return getppid() != supervisor->parent || atomic_load(&supervisor->shared->dismissed);
+}
+
+/* Processes that a command has left running would be stopped together with a later command. They move to the main
+ * process when this one exits. */
+static bool can_stay(const struct supervisor *supervisor)
+{
+    const struct run_result *result = &supervisor->shared->result;
+    return supervisor->run->series && supervisor->childless && !is_dismissed(supervisor) && !result->signal &&
+           !result->release_failed && !client_has_left_cluster(supervisor->client);
+}
+
+static void finish_run(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    struct shared *shared = supervisor->shared;
+    atomic_store(&shared->phase, PHASE_REPORTING);
+    if (run->series) run->series->may_acquire = can_stay(supervisor);
+    begin_cleanup(supervisor);
+    shared->result.release_failed = !shared_finish(shared, run, supervisor->client);
+    shared->result.has_offer = run->series && run->series->offer.size;
+}
+
+static void release_offer(struct supervisor *supervisor)
+{
+    begin_cleanup(supervisor);
+    supervisor->run->series->release_offer(supervisor->run, supervisor->client);
+}
+
+/* Signals that do not terminate are meant for a command, and are dropped while none is running. */
+static void read_idle_signals(struct supervisor *supervisor)
+{
+    struct signalfd_siginfo info;
+    while (read(supervisor->fds[0], &info, sizeof info) == sizeof info)
+        if (signals_is_termination((int)info.ssi_signo) && !supervisor->idle_signal.ssi_signo)
+            supervisor->idle_signal = info;
+}
+
+static int idle_poll_hook(void *context)
+{
+    struct supervisor *supervisor = context;
+    read_idle_signals(supervisor);
+    if (!is_dismissed(supervisor) && atomic_load(&supervisor->shared->phase) == PHASE_IDLE)
+        return IDLE_POLL_MS;
+    read_idle_signals(supervisor); /* One may have arrived just before the run began. */
+    return -1;
+}
+
+static void idle_until(struct supervisor *supervisor, uint64_t until_ms)
+{
+    client_set_poll_hook(supervisor->client, supervisor->fds, idle_poll_hook, supervisor);
+    client_pause(supervisor->client, until_ms);
+}
+
+/* Returns false if there is no further run. The main process resets `shared` for that run after PHASE_IDLE. */
+static bool await_next_run(struct supervisor *supervisor)
+{
+    struct shared *shared = supervisor->shared;
+    bool has_offer = shared->result.has_offer;
+    if (!can_stay(supervisor)) {
+        if (has_offer) release_offer(supervisor);
+        return false;
+    }
+    if (supervisor->fds[1] >= 0) close(supervisor->fds[1]);
+    supervisor->fds[1] = -1;
+    if (has_offer) shared_write_mail(shared, buffer_slice(&supervisor->run->series->offer));
+    atomic_store(&shared->offers, has_offer);
+    atomic_store(&shared->phase, PHASE_IDLE);
+    kill(supervisor->parent, SIGCHLD);
+    if (has_offer) idle_until(supervisor, boot_ms() + lesser(supervisor->run->lease.ttl_ms / 4, OFFER_MS));
+    if (atomic_exchange(&shared->offers, false)) release_offer(supervisor);
+    idle_until(supervisor, UINT64_MAX);
+    return atomic_load(&shared->phase) != PHASE_IDLE;
+}
+
 void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
 {
-    struct supervisor supervisor = {.run = run, .shared = shared, .parent = parent, .fds = {-1, -1}};
+    struct supervisor supervisor = {.run = run, .shared = shared, .parent = parent};
     char error[512];
     sigset_t signals;
     sigfillset(&signals); /* includes Ctrl-Z, so that the lease of a suspended job is still renewed */
@@ -419,33 +555,17 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     /* clears the inherited list, since every future descendant belongs to the command */
     tree_exclude_existing();
     if (run->args->pipe) pipe_detach(); /* The program must notice when the main process dies. */
-    /* No connection exists yet that the command could inherit. */
-    supervisor.work = (struct workload){.kind = workload_kind_of(run->args), .run = run, .shared = shared};
-    supervisor.fds[1] = supervisor.work.kind->start(&supervisor.work);
+    if (run->series) descriptors_note_inherited();
+    begin_run(&supervisor);        /* before any connection exists that the command could inherit */
     cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
     supervisor.client = client_open(&run->args->cluster, error, sizeof error);
     if (!supervisor.client) abort();
     client_hold(supervisor.client);
-    supervisor.started_ms = supervisor.check_ms = boot_ms();
-    supervisor.renew_ms = client_lease_due_ms(&run->lease);
-    client_set_poll_hook(supervisor.client, supervisor.fds, poll_hook, &supervisor);
-    while (poll_hook(&supervisor) >= 0)
-        if (is_unhealthy_holder(&supervisor))
-            give_up_grant(&supervisor);
-        else if (boot_ms() < next_renewal_ms(&supervisor))
-            pause_until(&supervisor, next_renewal_ms(&supervisor));
-        else if (run->outlives_lease)
-            send_heartbeat(&supervisor);
-        else
-            renew_grant(&supervisor);
-    uint64_t stop_ms = atomic_exchange(&shared->stop_ms, UINT64_MAX);
-    atomic_store(&shared->kill_ms, UINT64_MAX);
-    await_end_of_output(&supervisor, stop_ms);
-    await_late_signal(&supervisor);
-    atomic_store(&shared->phase, PHASE_REPORTING);
-    supervisor.cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
-    client_set_poll_hook(supervisor.client, NULL, cleanup_poll_hook, &supervisor);
-    shared->result.release_failed = !shared_finish(shared, run, supervisor.client);
+    for (;; begin_run(&supervisor)) {
+        supervise(&supervisor);
+        finish_run(&supervisor);
+        if (!await_next_run(&supervisor)) break;
+    }
     client_close(supervisor.client);
     atomic_store(&shared->phase, PHASE_FINISHED);
     _exit(0);

@@ -14,8 +14,7 @@
 #include <unistd.h>
 
 enum {
-    WAIT_MAX_MS = 600000,    /* the longest wait that a node accepts in one request */
-    KEY_AGE_MAX_MS = 480000, /* A node stores a response for 10 minutes, which must cover all retries. */
+    WAIT_MAX_MS = 600000, /* the longest wait that a node accepts in one request */
     PAUSE_MS = 1000,
     CONNECT_PAUSE_MS = 250, /* between attempts to reach a node that may still be starting */
     DEADLOCK_CHECK_MS = 2000,
@@ -116,6 +115,7 @@ static int cleanup_poll_hook(void *context)
 
 void waiting_end(struct waiting *waiting)
 {
+    if (waiting->before_end) waiting->before_end(waiting);
     waiting->end_ms = boot_ms() + GRACE_MS;
     client_set_poll_hook(waiting->client, NULL, cleanup_poll_hook, waiting);
     client_lease_revoke(&waiting->lease, waiting->client);
@@ -283,6 +283,11 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
     return proceed || waiting_retry(waiting, response);
 }
 
+static bool has_time_left(const struct waiting *waiting)
+{
+    return *waiting->lease.id && boot_ms() < client_lease_stop_ms(&waiting->lease);
+}
+
 /* Returns false if the command must not start, because the grant may have ended by now. */
 static bool is_usable(struct waiting *waiting, const struct response *grant)
 {
@@ -296,7 +301,27 @@ static bool is_usable(struct waiting *waiting, const struct response *grant)
         if (waiting->signal) end_by_signal(waiting);
         if (!confirmed) return false;
     }
-    return *waiting->lease.id && boot_ms() < client_lease_stop_ms(&waiting->lease);
+    return has_time_left(waiting);
+}
+
+/* It renews a little early. If the renewal fell into a short run, the end of that run would abort it, which closes
+ * the supervisor's connection. */
+bool waiting_resume(struct waiting *waiting)
+{
+    const struct client_lease *lease = &waiting->lease;
+    uint64_t due_ms = client_lease_due_ms(lease);
+    waiting_begin(waiting, UINT64_MAX);
+    if (interruption_hook(waiting) >= 0 && *lease->id && boot_ms() >= due_ms - (due_ms - lease->sent_ms) / 4)
+        renew(waiting);
+    if (waiting->signal) end_by_signal(waiting);
+    return has_time_left(waiting);
+}
+
+bool waiting_accept(struct waiting *waiting, const struct response *grant)
+{
+    if (is_usable(waiting, grant)) return true;
+    client_lease_revoke(&waiting->lease, waiting->client);
+    return false;
 }
 
 int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response)

@@ -5,6 +5,8 @@
 
 #include "coordd/cli/supervision/lease.h"
 
+enum { KEY_AGE_MAX_MS = 480000 }; /* A node stores a response for 10 minutes, which must cover all retries. */
+
 struct waiting {
     struct cli_args *args;
     const char *owner;        /* the owner of the lease */
@@ -21,6 +23,7 @@ struct waiting {
     struct client_lease lease;                           /* the lease to which the grant is attached */
     /* If set, this runs after a grant and may delay the command. False means that the grant was lost. */
     bool (*confirm)(struct waiting *waiting, const struct response *grant);
+    void (*before_end)(struct waiting *waiting); /* If set, this runs before waiting_end revokes the lease. */
     void *context;
     bool failed; /* `confirm` sets this after it has printed an error, which ends the wait. */
     /* Internal state: */
@@ -40,6 +43,11 @@ bool waiting_open(struct waiting *waiting);
  * printing the error unless the code is EXIT_TIMEOUT. On a signal or a closed pipe, it revokes the lease and
  * terminates the process. */
 int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response);
+/* These two replace waiting_for if another request has attached the next grant to the lease. The first handles signals
+ * in the same way, and returns false if the lease may end too soon. The second returns false, after revoking the lease,
+ * if the command must not start. */
+bool waiting_resume(struct waiting *waiting);
+bool waiting_accept(struct waiting *waiting, const struct response *grant);
 /* Prints `prefix`, what the client waits for, and the holder or other obstacle that `response` reports. */
 void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response);
 /* Starts the time limit of --wait, for a caller that sends its own requests with waiting->client. */
@@ -47,7 +55,7 @@ void waiting_begin(struct waiting *waiting, uint64_t wait_ms);
 /* Call this after such a request has failed. If a retry can succeed, it pauses and returns true. On a signal,
  * it terminates the process. */
 bool waiting_retry(struct waiting *waiting, const struct response *response);
-/* Closes the HTTP clients but keeps the lease. Call it before running a command. */
+/* Closes the HTTP clients but keeps the lease. Call it before a supervisor is created. */
 void waiting_close(struct waiting *waiting);
 /* Revokes the lease and closes the HTTP clients. */
 void waiting_end(struct waiting *waiting);

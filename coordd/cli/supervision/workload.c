@@ -1,6 +1,7 @@
 #include "coordd/cli/supervision/workload.h"
 
 #include "coordd/cli/signals.h"
+#include "coordd/cli/supervision/descriptors.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +20,8 @@ static _Noreturn void exec_command(struct workload *workload, pid_t parent, int 
     if (workload->run->input >= 0) dup2(workload->run->input, STDIN_FILENO);
     if (output >= 0) dup2(output, STDOUT_FILENO);
     cli_export(workload->run->args); /* for coordd commands that the command itself runs */
+    if (workload->run->series) workload->run->series->export_variables(workload->run);
+    descriptors_hide_others();
     signals_restore();
     /* The process may have been stopped, or the machine suspended, since the grant was received. */
     if (boot_ms() >= atomic_load(&workload->shared->stop_ms)) {
