@@ -35,7 +35,7 @@ static void set_alias(struct call *call, size_t number)
 
 static const struct kind written[] = {
     {"keys", "kv.put", .arguments = "{'key':'o#'}"},
-    {"keys with a TTL", "kv.put", .arguments = "{'key':'o#','ttl':'7d'}", .least = 40960},
+    {"keys with a TTL", "kv.put", .arguments = "{'key':'o#','ttl':'7d'}"},
     {"keys of shared leases", "kv.put", "{'key':'o#','lease':'%'}", "lease.create",
      .first_arguments = "{'ttl':'1d'}"},
     {"idempotency keys", "counter.add", "{'name':'c'}", .adjust = add_retry_key},
@@ -50,6 +50,8 @@ static const struct kind written[] = {
     {"tasks", "queue.enqueue", .arguments = "{'queue':'q'}"},
     {"delayed tasks in groups", "queue.enqueue",
      .arguments = "{'queue':'q','group':'o#','key':'o#','delay':'1d'}"},
+    {"paused task groups", "queue.patch_group", "{'queue':'q','group':'o#','paused':true}", "queue.put",
+     .first_arguments = "{'queue':'q'}"},
     {"claimed tasks", "txn",
      .arguments =
          "{'then':[{'op':'queue.enqueue','queue':'q'},{'op':'queue.claim','queue':'q','ttl':'1h'}]}"},

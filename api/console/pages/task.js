@@ -7,7 +7,7 @@ import { NONE, badge, brief, code, duration, json, name, time } from "../format.
 import { identity } from "../identity.js";
 import { findTasks } from "../jump.js";
 import { columns, each, facts, loaded, objectHeading, panel } from "../layout.js";
-import { waitFact } from "../next_grant.js";
+import { assumeDead, nextGrantFields, waitFact, waitNotice } from "../next_grant.js";
 import { lacks } from "../rights.js";
 import { href } from "../route.js";
 import { read, redraw } from "../store.js";
@@ -87,7 +87,9 @@ function actions(task) {
     isUnfinished && destructiveAction("Cancel task", lacks("use", `/queues/${queue}/tasks/${id}`), () => ({
       title: `Cancel task ${id} in ${queue}`,
       text: state === "claimed" ? `This asks the worker ${task.worker ?? ""} to stop the task.` : `The task is ${state}, and will not run.`,
-      call: ({ reason }) => ({ method: "DELETE", path: url, query: { reason, ...condition }, reason: undefined }),
+      fields: state === "claimed" ? nextGrantFields() : [],
+      call: (values) => ({ method: "DELETE", path: url, query: { reason: values.reason, ...condition, ...assumeDead(values) } }),
+      result: waitNotice,
     })),
   ];
 }
@@ -115,7 +117,7 @@ const details = (task) => [
     ...(task.lease && { Worker: name(task.worker), Lease: leaseLink(task.lease), "Claim expires in": duration(task.expires_in_ms) }),
     ...waitFact(task),
     ...(task.key && { "Deduplication key": name(task.key) }),
-    ...(task.group && { "Task group": name(task.group) }),
+    ...(task.group && { "Task group": name(task.group, href(at`queues/${task.queue}/groups/${task.group}`)) }),
     ...originFact(task),
     ...(task.dependants > 0 && { "Dependent tasks": task.dependants }),
     ...(task.by && { "Enqueued by": name(task.by) }),

@@ -32,6 +32,8 @@ struct worker_task worker_task_read(const struct response *claim)
     task.is_deadline = json_is_string(json_object_get(fields, "deadline")) && task.length_ms != timeout_ms;
     snprintf(task.id, sizeof task.id, "%s", json_string_value(json_object_get(fields, "id")));
     snprintf(task.token, sizeof task.token, "%llu", (unsigned long long)number_of(fields, "token"));
+    const char *nominal = json_string_value(json_object_get(fields, "nominal"));
+    snprintf(task.nominal, sizeof task.nominal, "%s", nominal ? nominal : "");
     return task;
 }
 

@@ -9,6 +9,7 @@ enum { TASK_RESULT_MAX = 65536 };
 struct worker_task {
     const char *queue;
     char id[24], token[24];
+    char nominal[40];     /* the time for which a schedule created the task, or "" */
     uint64_t length_ms;   /* how long the claim can last at most, or 0 */
     bool is_deadline;     /* The task's deadline sets that length, and not its timeout. */
     uint64_t received_ms; /* when the claim was read, which is the latest time at which the attempt began */

@@ -27,10 +27,20 @@ static const struct usage usage = {
         "standard input.\n"
         "If COMMAND exits with 0, the task is completed, and the standard output becomes its result.\n"
         "Otherwise the task fails, and the queue's retry settings apply.\n\n"
+        "A string payload arrives without its quotes, null as empty input, and anything else as JSON. The "
+        "output is stored as a string without its final line break, truncated to 64 KiB, with invalid UTF-8 "
+        "replaced. With --json, both are JSON, and invalid or oversized output fails the task. After a "
+        "failure, the task's error has the last 16,000 bytes of standard output, so add 2>&1 to include "
+        "standard error. During an outage, the worker keeps trying to report the result.\n\n"
         "COMMAND receives COORD_QUEUE, COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE.\n"
+        "COORD_NOMINAL has the time for which a schedule created the task, and is empty for other tasks.\n"
         "COORD_TASK_FILE names a file with the claimed task as JSON, including its headers and the\n"
-        "results of its dependencies.\n\n"
-        "COMMAND is stopped if the task is cancelled or the claim is about to expire.\n\n"
+        "results of its dependencies. Another user or a container cannot open this path under /proc, so pass "
+        "the file on standard input:\n"
+        "  sh -c 'exec sudo -u app ./job <\"$COORD_TASK_FILE\"'\n\n"
+        "COMMAND is stopped if the task is cancelled or nears its timeout or deadline, or if the claim is "
+        "about to expire. The worker then continues. It uses --ttl and ignores the queue's claim_ttl. It "
+        "exits with 0 at the limit of --tasks or --wait.\n\n"
         "At SIGTERM, the worker lets COMMAND finish within --grace or until a second signal. It then sends\n"
         "SIGTERM, and SIGKILL 10 seconds later. SIGINT and SIGHUP are forwarded immediately. An interrupted\n"
         "task returns to the queue without using up an attempt, even if COMMAND exits with 0.\n\n"
@@ -212,6 +222,7 @@ static void export_variables(const struct run *run)
     setenv("COORD_TASK_FILE", path, 1);
     setenv("COORD_QUEUE", work->task.queue, 1);
     setenv("COORD_TASK", work->task.id, 1);
+    setenv("COORD_NOMINAL", work->task.nominal, 1);
     setenv("COORD_LEASE", run->lease.id, 1);
     run_export_token(run, work->task.token);
 }

@@ -2,6 +2,7 @@
 #include "tests/sim/tasks/dispatch.h"
 
 #include "base/memory.h"
+#include "base/min_max.h"
 
 /* --- limits --- */
 
@@ -22,16 +23,35 @@ static struct slice name_in(const struct known_task *task, enum scope scope)
     return (struct slice[]){task->queue->name, options->group, options->key}[scope];
 }
 
-static bool has_rate(const struct known_queue *queue, enum scope scope)
+static const struct known_group *group_of(const struct known_task *task)
 {
-    return (uint64_t[]){queue->config.rate, queue->config.group_rate, queue->config.key_rate}[scope];
+    return known_group(task->queue, name_in(task, OF_GROUP));
+}
+
+static uint64_t group_concurrency(const struct known_task *task)
+{
+    int64_t own = group_of(task)->concurrency;
+    return own < 0 ? task->queue->config.group_concurrency : (uint64_t)own;
+}
+
+/* Returns the entry that last changed the settings of the task's queue or group. */
+static uint64_t set_index(const struct known_task *task)
+{
+    return larger(task->queue->set_index, group_of(task)->set_index);
+}
+
+static bool has_rate(const struct known_task *task, enum scope scope)
+{
+    const struct queue_config *config = &task->queue->config;
+    int64_t own = group_of(task)->rate;
+    return (uint64_t[]){config->rate, own < 0 ? config->group_rate : (uint64_t)own, config->key_rate}[scope];
 }
 
 /* The clients set only rates of one task per period. This counts the dispatches after the given entry. */
 static bool has_used_rate(const struct known_task *task, enum scope scope, uint64_t after_index)
 {
     struct slice name = name_in(task, scope);
-    if (!name.size || !has_rate(task->queue, scope)) return false;
+    if (!name.size || !has_rate(task, scope)) return false;
     for (struct dispatch *dispatch = dispatches; dispatch; dispatch = dispatch->next)
         if (dispatch->queue == task->queue && slice_equal(dispatch->names[scope], name))
             return dispatch->index > after_index &&
@@ -43,7 +63,7 @@ static bool is_full(const struct known_task *task, enum scope scope)
 {
     const struct queue_config *config = &task->queue->config;
     uint64_t limit =
-        (uint64_t[]){config->concurrency, config->group_concurrency, config->key_concurrency}[scope];
+        (uint64_t[]){config->concurrency, group_concurrency(task), config->key_concurrency}[scope];
     uint64_t claimed = 0;
     struct slice name = name_in(task, scope);
     for (struct known_task *other = known.tasks; other; other = other->next)
@@ -58,10 +78,12 @@ static void check_limits(const struct known_task *task, uint64_t index)
     *dispatch = (struct dispatch){
         .next = dispatches, .queue = task->queue, .index = index, .at_ms = machine_now_ms()};
     PROMISE("pause_holds", !task->queue->paused, "task %llu is claimed in a paused queue", ID(task));
+    PROMISE("pause_holds", !group_of(task)->paused, "task %llu is claimed in a paused group", ID(task));
     for (enum scope scope = OF_QUEUE; scope < SCOPES; scope++) {
         PROMISE("concurrency", !is_full(task, scope), "task %llu exceeds the limit of its %s", ID(task),
                 scope_names[scope]);
-        PROMISE("rate", !has_used_rate(task, scope, task->queue->set_index),
+        PROMISE("rate",
+                !has_used_rate(task, scope, scope == OF_GROUP ? set_index(task) : task->queue->set_index),
                 "task %llu exceeds the rate of its %s", ID(task), scope_names[scope]);
         dispatch->names[scope] = name_in(task, scope);
     }
@@ -81,10 +103,10 @@ static void check_group_order(const struct known_task *task, const struct known_
 {
     const struct known_queue *queue = task->queue;
     bool blocks = queue->config.group_on_fail == GROUP_BLOCK;
-    if (queue->config.group_concurrency != 1 || may_be_overdue(older)) return;
-    if (task->claims && (blocks || task->token < queue->set_index)) return;
+    if (group_concurrency(task) != 1 || may_be_overdue(older)) return;
+    if (task->claims && (blocks || task->token < set_index(task))) return;
     if (older->original && has_former_worker()) return; /* A copy waits for its original's worker to stop. */
-    bool keeps_slot = blocks && awaits_retry(older) && older->token > queue->set_index;
+    bool keeps_slot = blocks && awaits_retry(older) && older->token > set_index(task);
     bool is_next = older->state == TASK_READY && !older->claims;
     PROMISE("group_order", !is_next && !keeps_slot, "task %llu passes task %llu", ID(task), ID(older));
 }
@@ -112,6 +134,19 @@ static void check_older_version(const struct known_task *task, const struct know
             "task %llu supersedes task %llu, which has dependants", ID(task), ID(older));
 }
 
+/* Tasks without `debounce` may overlap each other, and a debounced task then waits only for the last one. */
+static void check_runs_alone(const struct known_task *task, const struct known_task *running)
+{
+    if (task->original || running->original || !is_same_work(task->request, running->request)) return;
+    bool must_wait = task->request->options.debounce_ms;
+    for (const struct known_task *other = known.tasks; other; other = other->next)
+        if (other != running && !other->original && other->state && other->token >= running->token &&
+            is_same_work(task->request, other->request))
+            must_wait = false;
+    PROMISE("debounced_task_runs_alone", !must_wait && !running->request->options.debounce_ms,
+            "task %llu overlaps task %llu", ID(task), ID(running));
+}
+
 static void check_other_tasks(const struct known_task *task)
 {
     for (struct known_task *other = known.tasks; other; other = other->next) {
@@ -119,6 +154,7 @@ static void check_other_tasks(const struct known_task *task)
         if (other->id < task->id && in_same_group(task, other)) check_group_order(task, other);
         check_older_version(task, other);
         if (other->state != TASK_CLAIMED) continue;
+        check_runs_alone(task, other);
         PROMISE("schedule_does_not_overlap", !in_same_slot(task, other), "task %llu overlaps task %llu",
                 ID(task), ID(other));
         PROMISE("completed_once", other->request != task->request, "tasks %llu and %llu run the same request",
@@ -134,6 +170,8 @@ static void check_dependencies(const struct known_task *task)
     for (size_t i = 0; i < request->after_count; i++) {
         const struct known_task *parent = request->after[i];
         if (request->forced && parent->deleted) continue;
+        /* A forced redrive and a replacement of a completed dependency do not block its dependents again. */
+        if (parent->copy_succeeded && request->number < parent->request->number) continue;
         bool may_fail = request->options.on_dep_fail == DEP_FAIL_RUN;
         PROMISE("dependency_runs_first", has_succeeded(parent) || (may_fail && parent->has_failed),
                 "task %llu runs although task %llu is %s", ID(task), ID(parent),
@@ -217,13 +255,14 @@ void dispatch_check_content(const struct known_task *task, const struct claimed_
 /* A task that has crashed workers may have to wait until it can be delivered alone. */
 static bool is_limited(const struct known_task *task)
 {
-    bool limited = task->losses;
+    bool limited = task->losses || group_of(task)->paused;
     for (enum scope scope = OF_QUEUE; scope < SCOPES; scope++)
         limited |= is_full(task, scope) || has_used_rate(task, scope, 0);
     for (struct known_task *other = known.tasks; other; other = other->next) {
         limited |= in_same_slot(task, other) && is_unfinished(other);
         limited |= has_same_key(task, other) &&
-                   ((other->state == TASK_CLAIMED && (other->cancel_index || other->shares_key)) ||
+                   ((other->state == TASK_CLAIMED &&
+                     (other->cancel_index || other->shares_key || was_debounced(other->request))) ||
                     (awaits_retry(other) && task->queue->config.key_concurrency));
     }
     return limited;

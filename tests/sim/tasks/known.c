@@ -15,6 +15,16 @@ struct known_queue *known_queue(struct slice name)
     return known.queues = queue;
 }
 
+struct known_group *known_group(const struct known_queue *queue, struct slice name)
+{
+    for (struct known_group *group = known.groups; group; group = group->next)
+        if (group->queue == queue && slice_equal(group->name, name)) return group;
+    struct known_group *group = memory_new(sizeof *group);
+    *group = (struct known_group){
+        .next = known.groups, .queue = queue, .name = name, .concurrency = -1, .rate = -1};
+    return known.groups = group;
+}
+
 struct known_schedule *known_schedule(struct slice name)
 {
     for (struct known_schedule *schedule = known.schedules; schedule; schedule = schedule->next)
@@ -30,7 +40,7 @@ struct known_task *known_task(uint64_t id, struct known_queue *queue)
         if (task->id == id) return task;
     PROMISE("nothing_vanishes", queue, "task %llu was never created", (unsigned long long)id);
     struct known_task *task = memory_new(sizeof *task);
-    *task = (struct known_task){.next = known.tasks, .id = id, .queue = queue};
+    *task = (struct known_task){.next = known.tasks, .id = id, .queue = queue, .made_ms = machine_now_ms()};
     return known.tasks = task;
 }
 
@@ -44,9 +54,11 @@ struct known_request *known_add_request(struct known_queue *queue, const struct 
                                .queue = queue,
                                .options = *options,
                                .at_ms = now_ms,
-                               .start_ms = now_ms + options->delay_ms,
+                               .start_ms = now_ms + options->delay_ms + options->debounce_ms,
                                .deadline_ms = options->deadline_ms ? now_ms + options->deadline_ms : 0};
     if (!options->dedup) request->options.dedup = options->key.size ? queue->config.dedup : DEDUP_OFF;
+    if (options->debounce_ms) request->options.dedup = DEDUP_WAITING;
+    if (!options->max_delay_ms) request->options.max_delay_ms = 10 * options->debounce_ms;
     if (!options->max_attempts) request->options.max_attempts = queue->config.max_attempts;
     return known.requests = request;
 }
@@ -97,6 +109,13 @@ bool is_superseded(const struct known_request *request)
 {
     for (struct known_request *other = known.requests; other; other = other->next)
         if (other->number > request->number && is_same_work(request, other)) return true;
+    return false;
+}
+
+bool was_debounced(const struct known_request *request)
+{
+    for (struct known_request *other = known.requests; other; other = other->next)
+        if (other->options.debounce_ms && is_same_work(request, other)) return true;
     return false;
 }
 

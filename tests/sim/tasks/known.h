@@ -19,6 +19,16 @@ struct known_queue {
     uint64_t set_index; /* The entry that last changed the settings. */
 };
 
+/* The settings of a task group. A limit of -1 is that of the queue. */
+struct known_group {
+    struct known_group *next;
+    const struct known_queue *queue;
+    struct slice name;
+    bool paused;
+    int64_t concurrency, rate;
+    uint64_t set_index; /* The entry that last changed them. */
+};
+
 struct known_schedule {
     struct known_schedule *next;
     struct slice name;
@@ -34,7 +44,8 @@ struct known_request {
     struct known_request *next;
     uint64_t number; /* It increases with each request. */
     struct known_queue *queue;
-    struct task_options options; /* `dedup` has its effective value, and `after` is unused. */
+    struct task_options
+        options; /* `dedup` and `max_delay` have their effective values, and `after` is unused. */
     uint64_t at_ms, start_ms, deadline_ms;
     struct known_task *after[AFTER_MAX];
     size_t after_count;
@@ -44,17 +55,20 @@ struct known_request {
 
 struct known_task {
     struct known_task *next;
-    uint64_t id, state, made_index;
+    uint64_t id, state, made_index, made_ms;
     struct known_queue *queue;
     struct known_request *request;
     struct known_request *replacement; /* The current entry has accepted it, but not reported it yet. */
     struct known_schedule *schedule;
     struct known_task *original, *copy; /* They link a dead task and its dead-letter copy. */
     bool deleted, has_failed, was_claimed;
-    bool shares_key;       /* A later step with the same key was accepted while the task was unfinished. */
+    bool copy_succeeded;
+    bool shares_key;       /* A later step or debounced change of its key arrived before it finished. */
     uint64_t cancel_index; /* The entry that accepted a cancellation. */
-    bool needs_successor;  /* Its schedule has cancelled it in the current entry. */
-    uint64_t token;        /* Of the latest claim. */
+    uint64_t
+        selected_index;   /* The last queue.cancel_many that covered it, although it may have been overdue. */
+    bool needs_successor; /* Its schedule has cancelled it in the current entry. */
+    uint64_t token;       /* Of the latest claim. */
     struct slice progress;
     /* These count from the request, or from the latest redrive. */
     uint64_t claims, failures, losses;
@@ -70,6 +84,7 @@ struct known_claim {
 /* Each list starts with its newest item. */
 extern struct known {
     struct known_queue *queues;
+    struct known_group *groups;
     struct known_schedule *schedules;
     struct known_request *requests;
     struct known_task *tasks;
@@ -78,6 +93,7 @@ extern struct known {
 
 /* These create the item on first use. */
 struct known_queue *known_queue(struct slice name);
+struct known_group *known_group(const struct known_queue *queue, struct slice name);
 struct known_schedule *known_schedule(struct slice name);
 struct known_task *known_task(uint64_t id, struct known_queue *queue);
 struct known_request *known_add_request(struct known_queue *queue, const struct task_options *options);
@@ -94,6 +110,8 @@ bool has_former_worker(void);
 /* Whether both requests are versions of the same work. */
 bool is_same_work(const struct known_request *one, const struct known_request *other);
 bool is_superseded(const struct known_request *request);
+/* Whether a request has debounced this work. */
+bool was_debounced(const struct known_request *request);
 bool in_same_group(const struct known_task *one, const struct known_task *other);
 bool has_same_key(const struct known_task *one, const struct known_task *other);
 /* Whether both are runs of a schedule that forbids overlaps. */

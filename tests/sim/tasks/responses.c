@@ -3,6 +3,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/min_max.h"
+#include "coord/primitive/queue/contract/task_group_fields.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/txn/txn.h"
 #include "tests/sim/tasks/dispatch.h"
@@ -40,7 +42,8 @@ static bool waits_for(const struct known_request *request, const struct known_ta
 static void inherit(struct known_request *request, const struct known_request *old)
 {
     if (!request->options.group.size) request->options.group = old->options.group;
-    if (!request->options.delay_ms && !old->started && !old->forced) request->start_ms = old->start_ms;
+    if (request->start_ms == request->at_ms && !old->started && !old->forced)
+        request->start_ms = old->start_ms;
     if (request->after_count) return;
     memcpy(request->after, old->after, sizeof request->after);
     request->after_count = old->after_count;
@@ -63,12 +66,16 @@ static void follow_enqueue(struct known_queue *queue, const struct task_options 
             "task %llu absorbs a request whose key it does not hold", ID(task));
     PROMISE("later_step_is_no_duplicate", !waits_for(request, task),
             "task %llu absorbs a request that depends on it", ID(task));
+    PROMISE("debounce_keeps_the_last_value", response->replaced || !options->debounce_ms,
+            "task %llu drops a debounced request", ID(task));
     PROMISE("own_payload",
-            response->replaced ==
-                (options->duplicate == DUPLICATE_REPLACE && response->state != TASK_CLAIMED),
+            options->debounce_ms || response->replaced == (options->duplicate == DUPLICATE_REPLACE &&
+                                                           response->state != TASK_CLAIMED),
             "the response is wrong about the replacement of task %llu", ID(task));
     if (response->replaced) {
         inherit(request, latest_request(task));
+        if (request->options.max_delay_ms)
+            request->start_ms = lesser(request->start_ms, task->made_ms + request->options.max_delay_ms);
         task->replacement = request;
     } else {
         known.requests = request->next; /* The request was dropped. */
@@ -95,6 +102,34 @@ static void follow_schedule(const struct schedule_config *config, uint64_t index
     schedule->overlap = config->overlap ? config->overlap : OVERLAP_SKIP;
 }
 
+static void follow_group(struct known_group *group, const struct task_group_args *args, uint64_t index)
+{
+    const struct known_group before = *group;
+    if (args->paused) group->paused = args->paused == 2;
+    if (args->given >> record_field(&task_group_patch_record, SLICE("concurrency"))->number & 1)
+        group->concurrency = args->default_concurrency ? -1 : (int64_t)args->concurrency;
+    if (args->given >> record_field(&task_group_patch_record, SLICE("rate"))->number & 1)
+        group->rate = args->default_rate ? -1 : (int64_t)args->rate;
+    if (group->concurrency != before.concurrency || group->rate != before.rate) group->set_index = index;
+}
+
+/* A request covers the IDs from its own cursor down to the one that it returns. */
+static void follow_cancellations(const struct known_queue *queue, const struct cancel_many_args *args,
+                                 const struct cancel_many_result *result, uint64_t index)
+{
+    uint64_t above = args->cursor.size ? known_number(args->cursor) : UINT64_MAX;
+    uint64_t lowest = result->more ? known_number(result->cursor) : 0;
+    for (struct known_task *task = known.tasks; task; task = task->next) {
+        if (task->queue != queue || !is_unfinished(task) || task->id >= above || task->id < lowest ||
+            !slice_equal(task->request->options.group, args->group))
+            continue;
+        task->selected_index = index;
+        const struct task_options *options = &task->request->options;
+        bool may_have_ended = is_past_deadline(task->request) || options->ttl_ms || options->timeout_ms;
+        if (!task->cancel_index && !may_have_ended) task->cancel_index = index;
+    }
+}
+
 static void follow_queue(const char *verb, const struct record *shape, const void *args,
                          const struct operation_result *result, uint64_t index)
 {
@@ -108,6 +143,10 @@ static void follow_queue(const char *verb, const struct record *shape, const voi
         queue->set_index = index;
     } else if (strcmp(verb, "pause") == 0 || strcmp(verb, "resume") == 0) {
         queue->paused = strcmp(verb, "pause") == 0;
+    } else if (strcmp(verb, "patch_group") == 0) {
+        follow_group(known_group(queue, view_text(shape, args, "group")), args, index);
+    } else if (strcmp(verb, "cancel_many") == 0) {
+        follow_cancellations(queue, args, result->data, index);
     } else if (strcmp(verb, "progress") == 0) {
         known_task(view_id(shape, args, "id"), NULL)->progress = view_text(shape, args, "progress");
     } else if (strcmp(verb, "cancel") == 0) {

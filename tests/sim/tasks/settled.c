@@ -24,6 +24,27 @@ static void check_counts(const struct known_queue *queue)
             "queue %.*s lists a wrong number of tasks", SLICE_ARGS(queue->name));
 }
 
+static void check_group(const struct known_queue *queue, const char *group)
+{
+    uint64_t counts[TASK_STATES + 1] = {0}, total = 0;
+    const struct answer *shown =
+        machine_ask("queue.get_group", "queue=%.*s group=%s", SLICE_ARGS(queue->name), group);
+    for (struct known_task *task = known.tasks; task; task = task->next)
+        counts[task->state] +=
+            task->queue == queue && !task->deleted && slice_is(task->request->options.group, group);
+    for (size_t state = 1; state <= TASK_STATES; state++) {
+        const char *name = task_state_choices[state - 1];
+        PROMISE("counts_agree", view_number(shown->shape, shown->data, name) == counts[state],
+                "group %s of queue %.*s has a wrong count of %s tasks", group, SLICE_ARGS(queue->name), name);
+        total += counts[state];
+    }
+    shown = machine_ask("queue.list_tasks", "queue=%.*s group=%s limit=1000", SLICE_ARGS(queue->name), group);
+    PROMISE("counts_agree",
+            view_list(shown->shape, shown->data, "tasks").count == total ||
+                view_text(shown->shape, shown->data, "cursor").size,
+            "group %s of queue %.*s lists a wrong number of tasks", group, SLICE_ARGS(queue->name));
+}
+
 static bool holds_key(const struct known_task *task)
 {
     return is_unfinished(task) && !task->original && !task->cancel_index && !task->shares_key &&
@@ -37,9 +58,10 @@ static void check_task(const struct known_task *task)
     PROMISE("dead_task_is_copied",
             task->state != TASK_DEAD || task->deleted || task->copy || !task->queue->config.dead_letter.size,
             "task %llu has no copy", ID(task));
-    PROMISE("own_backoff",
-            task->state != TASK_SCHEDULED || task->claims || request->start_ms > machine_now_ms(),
-            "task %llu waits beyond its start", ID(task));
+    bool is_late = task->state == TASK_SCHEDULED && !task->claims && request->start_ms <= machine_now_ms();
+    PROMISE("max_delay_holds", !is_late || !request->options.max_delay_ms,
+            "task %llu is postponed for too long", ID(task));
+    PROMISE("own_backoff", !is_late, "task %llu waits beyond its start", ID(task));
     PROMISE("not_after_its_deadline", !is_unfinished(task) || !is_past_deadline(request),
             "task %llu outlives its deadline", ID(task));
     for (struct known_task *other = task->next; other; other = other->next)
@@ -50,7 +72,11 @@ static void check_task(const struct known_task *task)
 
 void settled_check(void)
 {
-    for (struct known_queue *queue = known.queues; queue; queue = queue->next) check_counts(queue);
+    for (struct known_queue *queue = known.queues; queue; queue = queue->next) {
+        check_counts(queue);
+        check_group(queue, "g");
+        check_group(queue, "h");
+    }
     for (struct known_task *task = known.tasks; task; task = task->next) check_task(task);
 }
 
