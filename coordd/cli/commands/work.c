@@ -367,7 +367,7 @@ static bool next_task(struct work *work, const char *target, uint64_t wait_ms, b
     return is_ready && is_open && !result.error && !result.signal;
 }
 
-/* Revoking the lease would cost an offered task one of its attempts. */
+/* The supervisor releases an offered task before the lease is revoked. */
 static void end_series(struct waiting *waiting)
 {
     struct work *work = waiting->context;
