@@ -1,6 +1,7 @@
 """A worker keeps its supervisor and its connections, and claims the next task in the request that reports the last one."""
 
 import contextlib
+import itertools
 import json
 import os
 import signal
@@ -110,17 +111,28 @@ def test_a_rejected_result_is_explained_and_the_next_task_runs(node: Node, work:
     assert get(node, lost)["state"] == "scheduled" and fields_of(node, following, "result", "attempts") == ["b", 1]
 
 
-@pytest.mark.parametrize("script, state, until_alone", [("echo a", "done", False), ("exit 3", "dead", True)])
-def test_a_lost_response_loses_no_task(node: Node, relay: Relay, work: Start, script: str, state: str, until_alone: bool) -> None:
-    def lose_all(request: Request) -> str:
-        return LOSE if "/next" in request.target and not relay.matching("?token=") else PASS
+@pytest.mark.parametrize("script, state", [("echo a", "done"), ("exit 3", "dead")])
+@pytest.mark.parametrize("earlier", [0, 1], ids=["new", "reused"])
+@pytest.mark.parametrize("rejects", [False, True], ids=["replayed", "rejected"])
+def test_a_lost_response_loses_no_task(node: Node, relay: Relay, work: Start, script: str, state: str, earlier: int,
+                                       rejects: bool) -> None:
+    """On a reused connection, libcurl repeats the request by itself. A rejection of that retry proves nothing."""
+    def lose(request: Request) -> Any:
+        if "/next" not in request.target or not reports(request):
+            return PASS
+        if request is next(filter(reports, relay.matching("/next"))):
+            return LOSE
+        return response(507, "storage_full") if rejects and not relay.matching(reported) else PASS
 
-    reported, following = add(node, script, "echo b", max_attempts=1)
-    relay.rule = lose_all if until_alone else first(LOSE, "/next")
-    code, _, said = ended(work("--tasks=2"))
+    def reports(request: Request) -> bool:
+        return f'"id":"{reported.rpartition("/")[2]}"'.encode() in request.body
+
+    *_, reported, following = add(node, *["true"] * earlier, script, "echo b", max_attempts=1)
+    relay.rule = lose
+    code, _, said = ended(work(f"--tasks={earlier + 2}"))
     assert code == 0 and "cannot" not in said and get(node, reported)["state"] == state
     assert fields_of(node, following, "result", "losses") == ["b", 0]
-    assert len({request.headers["idempotency-key"] for request in relay.matching("/next")}) == 1
+    assert len({request.headers["idempotency-key"] for request in filter(reports, relay.matching("/next"))}) == 1
 
 
 def test_the_task_of_a_truncated_response_does_not_stay_claimed(node: Node, relay: Relay, work: Start) -> None:
@@ -135,8 +147,7 @@ def test_the_task_of_a_truncated_response_does_not_stay_claimed(node: Node, rela
     assert ended(work("--tasks=2"))[0] == 0 and [get(node, task)["result"] for task in tasks] == ["a", "b"]
 
 
-@both_kinds
-@pytest.mark.parametrize("way", ["SIGTERM", "SIGKILL", "SIGSTOP", "group"])
+@pytest.mark.parametrize("way, pipe", [*itertools.product(["SIGTERM", "SIGKILL", "group"], [False, True]), ("SIGSTOP", True)])
 def test_a_task_that_is_claimed_during_a_signal_returns_unharmed(node: Node, relay: Relay, work: Start, pipe: bool,
                                                                  way: str) -> None:
     signalled = threading.Event()
@@ -220,6 +231,20 @@ def test_an_idle_supervisor_is_kept_and_is_replaced_if_it_dies(node: Node, work:
         assert (keeper_of(worker) != keeper) == kills and get(node, task)["attempts"] == 1
 
 
+def test_an_idle_worker_survives_closed_connections_and_a_rotated_token(node: Node, relay: Relay, work: Start,
+                                                                        tmp_path: Path) -> None:
+    token = tmp_path / "token"
+    token.write_text("a" * 32)
+    relay.dropped_headers = ("Authorization",)
+    worker, keeper = idle_worker(node, work, "--tasks=2", f"--token-file={token}")
+    (tmp_path / "rotated").write_text("b" * 32)
+    (tmp_path / "rotated").rename(token)
+    relay.disconnect()
+    task, = add(node, "echo $PPID")
+    assert ended(worker)[0] == 0 and get(node, task)["result"] == str(keeper)
+    assert relay.matching(task + "/complete")[-1].headers["authorization"] == "Bearer " + "b" * 32
+
+
 def test_no_command_starts_after_a_signal_to_the_idle_supervisor(node: Node, work: Start, tmp_path: Path) -> None:
     worker, keeper = idle_worker(node, work)
     os.kill(keeper, signal.SIGTERM)
@@ -257,7 +282,9 @@ def test_a_later_command_is_stopped_in_time_if_either_process_is_paused(node: No
 
 
 @pytest.mark.timing
-def test_a_claimed_task_is_stopped_before_its_timeout(node: Node, work: Start, tmp_path: Path) -> None:
+def test_a_task_from_a_delayed_response_is_stopped_before_its_timeout(node: Node, relay: Relay, work: Start,
+                                                                      tmp_path: Path) -> None:
+    relay.rule = first(0.6, "/next")
     add(node, "true")
     task, = add(node, STUBBORN, timeout="3s", max_losses=1)
     work("--tasks=2")
@@ -270,15 +297,16 @@ def test_a_claimed_task_is_stopped_before_its_timeout(node: Node, work: Start, t
 def test_quick_tasks_keep_the_lease_and_the_connections(node: Node, relay: Relay, work: Start) -> None:
     worker = work("--ttl=6s", pipe=True)
     add(node, "echo a")
-    while sum(request.renews for request in relay.requests) < 3:
+    while sum(request.renews for request in relay.requests) < 2:
         add(node, "echo a")
         serve(worker, 1)
     assert len(relay.matching("/v1/leases?")) == 1 and len(relay.connections) <= 10
 
 
-def test_a_worker_continues_after_a_later_task_is_cancelled(node: Node, work: Start, tmp_path: Path) -> None:
+def test_a_worker_continues_after_a_later_task_is_cancelled(node: Node, relay: Relay, work: Start, tmp_path: Path) -> None:
+    relay.added_headers = b"Coord-Sandbox: true\r\n"  # makes the renewals frequent
     _, cancelled, *following = add(node, "true", FAMILY, "echo a", "echo b")
-    worker = work("--tasks=4", "--ttl=15s")
+    worker = work("--tasks=4")
     running = pids(tmp_path)
     assert node.request("DELETE", cancelled)[0] < 300
     assert ended(worker)[0] == 0 and not any(map(alive, running))

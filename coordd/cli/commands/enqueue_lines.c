@@ -89,12 +89,6 @@ static bool send_tasks(const struct upload *upload, size_t first, size_t count, 
     return done;
 }
 
-/* A retry can be denied although its first attempt was applied. libcurl retries unnoticed on a reused connection. */
-static bool is_uncertain(const struct upload *upload, const struct response *response)
-{
-    return response->maybe_applied || (upload->added && cli_exit_code(upload->args, response) == EXIT_DENIED);
-}
-
 /* A node rejects a request as a whole. Halving it finds the very line that fails, and fills a queue whose max_len is
  * smaller than a batch. */
 static int send_batch(struct upload *upload)
@@ -109,12 +103,12 @@ static int send_batch(struct upload *upload)
             upload->added += count;
             upload->last_line = upload->numbers[first - 1];
             code = print_ids(upload, &response);
-        } else if (count > 1 && !is_uncertain(upload, &response) &&
+        } else if (count > 1 && !response.maybe_applied &&
                    (response.status == 400 || response.status == 413 || response_is_rejection(&response))) {
             count /= 2;
         } else {
             code = cli_failed(upload->args, &response);
-            if (code == EXIT_NO_RESPONSE || is_uncertain(upload, &response)) upload->uncertain = count;
+            if (code == EXIT_NO_RESPONSE || response.maybe_applied) upload->uncertain = count;
         }
     }
     upload->count = upload->batch.size = 0;

@@ -558,7 +558,7 @@ bool client_send(struct client *client, const struct request *request, struct re
         failure = request->renews ? send_renewal_round(client, until_ms) : send_to_one_node(client, until_ms);
         if (failure == FAILURE_MISCONFIGURED) misconfigured = *response;
         struct verdict verdict = verdict_of(client);
-        maybe_applied |= verdict.doubtful;
+        maybe_applied |= verdict.doubtful || response->maybe_applied;
         if (client->cancelled || client->streaming || !verdict.retries) break;
         if (client->silent && !request->until_ms && boot_ms() < began_ms + request->wait_ms)
             until_ms = boot_ms() + CLIENT_RETRY_MS; /* The request was waiting normally until now. */

@@ -102,6 +102,8 @@ static int on_connected(void *context, char *remote_address, char *local_address
         return CURL_PREREQFUNC_ABORT;
     }
     exchange->active_ms = boot_ms();
+    /* libcurl repeats a request by itself if a reused connection closes without a response. */
+    exchange->response.maybe_applied |= exchange->was_sent;
     exchange->was_sent = true;
     return CURL_PREREQFUNC_OK;
 }
