@@ -3,23 +3,17 @@
 #include "base/json_field.h"
 #include "base/json_read.h"
 #include "coordd/cli/commands/task_inputs.h"
-#include "coordd/cli/supervision/run.h"
+#include "coordd/cli/commands/task_report.h"
 #include "coordd/cli/signals.h"
-#include "coordd/cli/text.h"
 #include "coordd/cli/supervision/waiting.h"
 #include "coordd/commands.h"
 
-#include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum {
-    RESULT_MAX = 65536,
-    DEFAULT_GRACE_MS = 20000, /* the same as in the libraries */
-    SHORT_TAIL_MAX = 900      /* the output in the log, and in an error whose longer form was rejected */
-};
+enum { DEFAULT_GRACE_MS = 20000 }; /* the same as in the libraries */
 
 static const struct usage usage = {
     .name = "work",
@@ -64,45 +58,35 @@ static const struct usage usage = {
          true},
         PIPE_OPTION}};
 
+/* The supervisor gets a copy of this for each task. It is followed by the task's queue and its raw JSON. */
+struct assignment {
+    struct worker_task task;
+    struct client_lease lease;
+    bool is_last;
+};
+
 struct work {
     struct cli_args *args;
     struct waiting waiting;
-    const char *queue; /* the queue of the task, which points into the response */
-    json_t *task;
+    struct run run;
+    struct series series;
+    struct worker_task task;
+    struct buffer output, output_tail;
+    struct buffer next_claim; /* as in struct task_report */
+    /* In the main process: */
     struct buffer task_text; /* the task's raw JSON, with all of its inputs */
-    char token[24];
-    uint64_t received_ms; /* when the claim was read, which is the latest time at which the attempt began */
-    uint64_t limit_ms;    /* the task's timeout or deadline does not end the attempt before this time */
-    uint64_t grace_ms;
-    bool permanent; /* in the supervisor: the task's failure must not be retried */
-    int signal;     /* the termination signal that this process received, or 0 */
+    bool has_offer;
+    uint64_t asked_ms; /* An offered task was not claimed before this time. It is 0 for other tasks. */
+    int signal;        /* the termination signal that this process received, or 0 */
+    /* In the supervisor: */
+    bool is_last;
+    int task_file;
+    struct response offered;
 };
 
 static bool has_task(const struct response *response)
 {
-    return json_array_size(json_object_get(response->json, "tasks")) > 0;
-}
-
-static const char *task_id(const struct work *work)
-{
-    return json_string_value(json_object_get(work->task, "id"));
-}
-
-static uint64_t task_number(const struct work *work, const char *field)
-{
-    return (uint64_t)json_integer_value(json_object_get(work->task, field));
-}
-
-/* Returns how long the claim can last at most, or 0. A cluster of 0.10.0 reports only the timeout. */
-static uint64_t time_limit_ms(const struct work *work)
-{
-    return task_number(work, task_number(work, "ends_in_ms") ? "ends_in_ms" : "timeout_ms");
-}
-
-static bool ends_by_deadline(const struct work *work)
-{
-    return json_is_string(json_object_get(work->task, "deadline")) &&
-           time_limit_ms(work) != task_number(work, "timeout_ms");
+    return worker_task_in(response);
 }
 
 static bool is_cancelled(const struct response *extended)
@@ -110,29 +94,26 @@ static bool is_cancelled(const struct response *extended)
     return json_is_true(json_object_get(extended->json, "cancel_requested"));
 }
 
-static void add_action_path(struct buffer *target, const struct work *work, const char *action)
+/* The task had `left_ms` at some time after `sent_ms`. The 1% allows for clock drift. */
+static void set_limit(struct worker_task *task, uint64_t sent_ms, uint64_t left_ms)
 {
-    target_add(target, "/v1/queues/%s/tasks/%s/", work->queue, task_id(work));
-    target_add(target, "%s?token=%s", action, work->token);
+    task->limit_ms = lesser(sent_ms + left_ms - left_ms / 100, task->received_ms + task->length_ms);
 }
 
-/* The response to a claim may have been delayed, so only a response to `extend` shows when the time limit ends.
- * The 1% allows for clock drift. Returns false if the response does not report the time left. */
-static bool read_limit(struct work *work, const struct response *extended)
+/* Returns false if the response does not report the time left. */
+static bool read_limit(struct worker_task *task, const struct response *extended)
 {
     uint64_t left_ms = response_number(extended, "ends_in_ms");
     if (!left_ms) left_ms = response_number(extended, "timeout_left_ms");
-    if (!left_ms) return false;
-    work->limit_ms =
-        lesser(extended->sent_ms + left_ms - left_ms / 100, work->received_ms + time_limit_ms(work));
-    return true;
+    if (left_ms) set_limit(task, extended->sent_ms, left_ms);
+    return left_ms;
 }
 
-static void set_timeout(struct run *run, const struct work *work)
+static void set_timeout(struct run *run, const struct worker_task *task)
 {
-    run->timeout_ms = lesser(time_limit_ms(work), work->limit_ms);
-    run->started_ms = work->limit_ms - run->timeout_ms;
-    run->is_deadline = ends_by_deadline(work);
+    run->timeout_ms = lesser(task->length_ms, task->limit_ms);
+    run->started_ms = task->limit_ms - run->timeout_ms;
+    run->is_deadline = task->is_deadline;
 }
 
 /* --- in the supervisor --- */
@@ -141,192 +122,44 @@ static enum renewal_result extend(struct run *run, struct client *client, uint64
 {
     struct response response = {0};
     struct buffer target = {0};
-    add_action_path(&target, run->context, "extend");
+    struct work *work = run->context;
+    worker_task_add_path(&target, &work->task, "extend");
     enum renewal_result renewal =
         client_lease_renew(&run->lease, client, target_text(&target), until_ms, &response);
     if (is_cancelled(&response)) {
         snprintf(run->lease.failure, sizeof run->lease.failure, "the task was cancelled");
         renewal = RENEWAL_LOST;
-    } else if (read_limit(run->context, &response)) {
-        set_timeout(run, run->context);
+    } else if (read_limit(&work->task, &response)) {
+        set_timeout(run, &work->task);
     }
     response_free(&response);
     buffer_free(&target);
     return renewal;
 }
 
-enum report_status { REPORT_OK, REPORT_REJECTED, REPORT_FAILED };
-
-/* Reports how the task ended. A completion or failure is retried without a time limit, because a claim
- * does not expire while the cluster has no leader. REPORT_OK also covers a task that this worker no longer
- * owns. */
-static enum report_status report_task(struct run *run, struct client *client, const char *action,
-                                      struct slice body, char reason[1024])
-{
-    struct response response = {0};
-    struct buffer target = {0};
-    add_action_path(&target, run->context, action);
-    struct request request = {.method = "POST", .target = target_text(&target), .body = body};
-    client_lease_set_timeouts(&run->lease, &request);
-    if (strcmp(action, "release") != 0) request.until_ms = UINT64_MAX;
-    bool done = client_send(client, &request, &response);
-    bool ended = response.status == 404 || response.status == 410 || response.other_cluster;
-    enum report_status report = done || ended                                     ? REPORT_OK
-                                : response.status >= 400 && response.status < 500 ? REPORT_REJECTED
-                                                                                  : REPORT_FAILED;
-    snprintf(reason, 1024, "%s", response.reason);
-    if (!done) cli_message(run->args, "cannot %s task %s: %s", action, task_id(run->context), reason);
-    response_free(&response);
-    buffer_free(&target);
-    return report;
-}
-
-static enum report_status report_error(struct run *run, struct client *client, const char *error)
-{
-    char reason[1024];
-    json_t *fields = json_pack("{s:s}", "error", error);
-    if (((struct work *)run->context)->permanent) json_object_set_new(fields, "permanent", json_true());
-    char *body = json_dumps(fields, JSON_COMPACT);
-    enum report_status report = report_task(run, client, "fail", slice_text(body), reason);
-    free(body);
-    json_decref(fields);
-    return report;
-}
-
-/* Fails the task with `error`. The log gets `brief`, and so does the cluster if a proxy rejects the longer form. */
-static bool fail(struct run *run, struct client *client, const char *error, const char *brief)
-{
-    cli_message(run->args, "task %s failed: %s", task_id(run->context), brief);
-    enum report_status report = report_error(run, client, error);
-    if (report == REPORT_REJECTED && strcmp(error, brief) != 0) {
-        cli_message(run->args, "task %s: retrying with a shorter error", task_id(run->context));
-        report = report_error(run, client, brief);
-    }
-    return report == REPORT_OK;
-}
-
-/* Builds a string of `cause` and the last `max` bytes of the command's output. */
-static const char *describe_failure(struct buffer *error, const struct run *run, const char *cause,
-                                    size_t max)
-{
-    struct slice tail = buffer_slice(run->output_tail);
-    if (tail.size > max) tail = slice_skip(tail, tail.size - max);
-    bool truncated = run->output->size > tail.size;
-    while (truncated && tail.size && (*tail.data & 0xc0) == 0x80) tail = slice_skip(tail, 1);
-    while (tail.size && isspace(tail.data[tail.size - 1])) tail.size--;
-    buffer_printf(error, "%s%s%s", cause, tail.size && *cause ? "; output: " : "",
-                  tail.size && truncated ? "..." : "");
-    text_add_printable(error, tail);
-    buffer_add_byte(error, 0);
-    return (const char *)error->data;
-}
-
-static bool fail_with_output(struct run *run, struct client *client, const char *cause)
-{
-    struct buffer error = {0}, brief = {0};
-    bool reported = fail(run, client, describe_failure(&error, run, cause, RUN_TAIL_MAX),
-                         describe_failure(&brief, run, cause, SHORT_TAIL_MAX));
-    buffer_free(&error);
-    buffer_free(&brief);
-    return reported;
-}
-
-/* Returns the output as a JSON string, or as null if it is empty. Invalid or oversized output is repaired
- * or truncated, because a finished task must not run again just because of what it printed. */
-static char *text_result(const struct run *run, bool *truncated)
-{
-    struct buffer fitted = {0}, whole = {0};
-    struct slice text = buffer_slice(run->output);
-    if (text.size && text.size <= RESULT_MAX && text.data[text.size - 1] == '\n') text.size--;
-    if (!text.size) return strdup("null");
-    if (!text_fit(&fitted, text, RESULT_MAX))
-        cli_message(
-            run->args,
-            "task %s: the output was truncated or repaired, because a result is at most 64 KiB of UTF-8",
-            task_id(run->context));
-    text_fit(&whole, text, SIZE_MAX);
-    *truncated = fitted.size < whole.size;
-    buffer_free(&whole);
-    json_t *string = json_stringn((const char *)fitted.data, fitted.size);
-    char *result = json_dumps(string, JSON_ENCODE_ANY);
-    json_decref(string);
-    buffer_free(&fitted);
-    return result;
-}
-
-/* Returns a copy of the output, or NULL if it is not valid JSON or is too long. */
-static char *json_result(struct slice output)
-{
-    struct arena arena = {0};
-    struct json_fault fault;
-    bool valid = output.size <= RESULT_MAX && json_check(output, &arena, &fault);
-    arena_free(&arena);
-    return valid ? strndup((const char *)output.data, output.size) : NULL;
-}
-
-static enum report_status report_result(struct run *run, struct client *client, const char *result,
-                                        bool truncated, char reason[1024])
-{
-    struct buffer body = {0};
-    buffer_printf(&body, "{\"result\":%s%s}", result, truncated ? ",\"result_truncated\":true" : "");
-    enum report_status report = report_task(run, client, "complete", buffer_slice(&body), reason);
-    buffer_free(&body);
-    return report;
-}
-
-static bool complete(struct run *run, struct client *client)
-{
-    char reason[1024];
-    const struct buffer *output = run->output;
-    bool truncated = false;
-    char *result =
-        run->args->json && output->size ? json_result(buffer_slice(output)) : text_result(run, &truncated);
-    if (!result) return fail_with_output(run, client, "the output is not valid JSON or exceeds 64 KiB");
-    enum report_status report = report_result(run, client, result, truncated, reason);
-    if (report == REPORT_REJECTED && truncated) { /* A cluster below level 11 cannot store the mark. */
-        cli_message(run->args, "task %s: retrying without result_truncated", task_id(run->context));
-        report = report_result(run, client, result, false, reason);
-    }
-    free(result);
-    return report == REPORT_REJECTED ? fail(run, client, reason, reason) : report == REPORT_OK;
-}
-
-static bool finish_at_limit(struct run *run, struct client *client)
-{
-    const struct work *work = run->context;
-    char reason[1024], body[64];
-    cli_message(run->args, "task %s: stopped the %s because the task's %s was about to expire", task_id(work),
-                run->args->pipe ? "program" : "command", ends_by_deadline(work) ? "deadline" : "timeout");
-    /* A timeout must count as an attempt, or a task that hangs would be retried forever. */
-    if (!ends_by_deadline(work)) return false;
-    /* The delay keeps the task from starting again before the deadline ends it. */
-    snprintf(body, sizeof body, "{\"delay\":\"%llums\"}", (unsigned long long)time_limit_ms(work));
-    return report_task(run, client, "release", slice_text(body), reason) == REPORT_OK;
-}
-
+/* An offer is the time of the claim, followed by its response. */
 static bool finish(struct run *run, struct client *client, const struct run_result *result)
 {
-    char reason[1024];
-    int status = result->status;
-    if (result->lost && boot_ms() >= run_timeout_stop_ms(run)) return finish_at_limit(run, client);
-    if (result->lost && !result->malformed) {
-        snprintf(reason, sizeof reason, "task %s", task_id(run->context));
-        run_report_loss(run, result, reason);
+    struct work *work = run->context;
+    struct task_report report = {.run = run, .client = client, .task = &work->task};
+    if (work->series.may_acquire && !work->is_last && result->answer != PIPE_CLOSED)
+        report.next_claim = buffer_slice(&work->next_claim);
+    bool keeps_lease = task_report_result(&report, result);
+    response_free(&work->offered);
+    work->offered = report.next;
+    if (has_task(&work->offered)) {
+        buffer_add_u64le(&work->series.offer, report.next_asked_ms);
+        buffer_add_slice(&work->series.offer, buffer_slice(&work->offered.body));
     }
-    bool interrupted = result->interrupted && result->answer != PIPE_PERMANENT;
-    bool unused = result->error || result->answer == PIPE_UNREAD || result->malformed;
-    if (unused || result->lost || result->orphaned || interrupted)
-        return report_task(run, client, "release", (struct slice){0}, reason) == REPORT_OK;
-    if (status == 0) return complete(run, client);
-    ((struct work *)run->context)->permanent = result->answer == PIPE_PERMANENT;
-    if (result->answer == PIPE_CLOSED)
-        return fail_with_output(run, client, "the program ended without an answer");
-    if (run->args->pipe) return fail_with_output(run, client, run->output->size ? "" : "no error was given");
-    signals_describe_status(status, reason, sizeof reason);
-    return fail_with_output(run, client, reason);
+    return keeps_lease;
 }
 
-/* --- in the main process --- */
+static void release_offer(struct run *run, struct client *client)
+{
+    const struct work *work = run->context;
+    struct worker_task task = worker_task_read(&work->offered);
+    task_report_unused(&(struct task_report){.run = run, .client = client, .task = &task});
+}
 
 static int memory_file(struct slice text)
 {
@@ -339,24 +172,13 @@ static int memory_file(struct slice text)
     return file;
 }
 
-/* The file needs no writable directory, and disappears however this process ends. Its path names this process,
- * so it also works in programs that close the descriptors that they inherit. */
-static int export_task_file(const struct work *work)
-{
-    char path[64];
-    int file = memory_file(buffer_slice(&work->task_text));
-    snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), file);
-    setenv("COORD_TASK_FILE", path, 1);
-    return file;
-}
-
 /* Returns an in-memory file with the payload. Without --json, a string is written without quotes and null
  * is written as nothing. Everything else is written as compact JSON, which is easy to handle in a shell. */
-static int payload_file(const struct work *work)
+static int payload_file(const struct work *work, struct slice task)
 {
     struct arena arena = {0};
     struct buffer text = {0};
-    struct slice payload = json_member(buffer_slice(&work->task_text), "payload", &arena);
+    struct slice payload = json_member(task, "payload", &arena);
     bool string = payload.data[0] == '"', none = payload.data[0] == 'n';
     if (string && !work->args->json)
         buffer_add_slice(&text, json_unquote(payload, &arena));
@@ -368,53 +190,85 @@ static int payload_file(const struct work *work)
     return file;
 }
 
+/* In the supervisor, the task's queue points into the message. */
+static void begin_task(struct run *run, struct slice message)
+{
+    struct work *work = run->context;
+    struct assignment assignment;
+    memcpy(&assignment, message.data, sizeof assignment);
+    message = slice_skip(message, sizeof assignment);
+    work->task = assignment.task;
+    work->task.queue = (const char *)slice_take_until(&message, 0).data;
+    work->is_last = assignment.is_last;
+    work->output.size = work->output_tail.size = 0;
+    run->lease = assignment.lease;
+    set_timeout(run, &work->task);
+    if (!work->args->has_command) return;
+    if (run->input >= 0) {
+        close(run->input);
+        close(work->task_file);
+    }
+    run->input = payload_file(work, message);
+    work->task_file = memory_file(message);
+}
+
+/* The task's file needs no writable directory, and disappears however the supervisor ends. Its path names the
+ * supervisor, so it also works in programs that close the descriptors that they inherit. */
+static void export_variables(const struct run *run)
+{
+    const struct work *work = run->context;
+    char path[64];
+    snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)getppid(), work->task_file);
+    setenv("COORD_TASK_FILE", path, 1);
+    setenv("COORD_QUEUE", work->task.queue, 1);
+    setenv("COORD_TASK", work->task.id, 1);
+    setenv("COORD_NOMINAL", work->task.nominal, 1);
+    setenv("COORD_LEASE", run->lease.id, 1);
+    run_export_token(run, work->task.token);
+}
+
+/* --- in the main process --- */
+
 /* The claim names the queue outside the task. */
-static void add_task_line(struct buffer *line, const struct work *work)
+static void add_task_line(struct buffer *line, const struct work *work, const struct response *grant)
 {
     struct arena arena = {0};
     json_copy_text(buffer_slice(&work->task_text), JSON_ONE_LINE, &arena, line);
     arena_free(&arena);
-    if (json_object_get(work->task, "queue")) return;
+    if (json_object_get(worker_task_in(grant), "queue")) return;
     line->size--;
     buffer_add_text(line, ",\"queue\":");
-    json_text(&(struct json){.out = line}, slice_text(work->queue));
+    json_text(&(struct json){.out = line}, slice_text(work->task.queue));
     buffer_add_byte(line, '}');
 }
 
-static struct run_result run_task(struct work *work)
+static void write_assignment(struct work *work, bool is_last)
 {
-    struct buffer output = {0}, output_tail = {0}, line = {0};
-    if (work->args->pipe) add_task_line(&line, work);
-    struct run run = {.args = work->args,
-                      .lease = work->waiting.lease,
-                      .input = payload_file(work),
-                      .output = &output,
-                      .output_max = RESULT_MAX,
-                      .output_tail = &output_tail,
-                      .grace_ms = work->grace_ms,
-                      .exits_after_signal = true,
-                      .pipe_use = PIPE_FOR_TASK,
-                      .pipe_line = buffer_slice(&line),
-                      .context = work,
-                      .renew = extend,
-                      .finish = finish};
-    set_timeout(&run, work);
-    setenv("COORD_QUEUE", work->queue, 1);
-    setenv("COORD_TASK", task_id(work), 1);
-    const char *nominal = json_string_value(json_object_get(work->task, "nominal"));
-    setenv("COORD_NOMINAL", nominal ? nominal : "", 1);
-    run_export_token(&run, work->token);
-    setenv("COORD_LEASE", run.lease.id, 1);
-    int task_file = export_task_file(work);
-    struct run_result result = run_command(&run);
-    work->waiting.lease = run.lease;
+    struct buffer *message = &work->series.message;
+    struct assignment assignment = {.task = work->task, .lease = work->waiting.lease, .is_last = is_last};
+    message->size = 0;
+    buffer_add(message, &assignment, sizeof assignment);
+    buffer_add(message, work->task.queue, strlen(work->task.queue) + 1);
+    if (work->args->has_command) buffer_add_slice(message, buffer_slice(&work->task_text));
+}
+
+static struct run_result run_task(struct work *work, const struct response *grant, bool is_last)
+{
+    struct run *run = &work->run;
+    struct buffer line = {0};
+    if (work->args->pipe) add_task_line(&line, work, grant);
+    run->pipe_line = buffer_slice(&line);
+    run->lease = work->waiting.lease;
+    work->output.size = work->output_tail.size = 0;
+    set_timeout(run, &work->task);
+    write_assignment(work, is_last);
+    if (!run_has_supervisor(run)) waiting_close(&work->waiting);
+    struct run_result result = run_command(run);
+    work->waiting.lease = run->lease;
     /* Abandon the lease in these cases. It expires on its own, with everything still attached to it. */
     if (result.lost || result.release_failed) *work->waiting.lease.id = 0;
-    close(run.input);
-    close(task_file);
+    work->has_offer = result.has_offer;
     buffer_free(&line);
-    buffer_free(&output);
-    buffer_free(&output_tail);
     return result;
 }
 
@@ -437,14 +291,15 @@ static bool fetch_inputs(struct work *work, struct slice task)
     enum inputs_outcome outcome =
         task_inputs_fetch(waiting->client, &waiting->lease, task, &work->task_text, error);
     if (outcome == INPUTS_WHOLE) {
-        if (*error) cli_message(work->args, "warning: task %s may lack an input: %s", task_id(work), error);
+        if (*error) cli_message(work->args, "warning: task %s may lack an input: %s", work->task.id, error);
         return true;
     }
-    struct run run = {.args = work->args, .lease = waiting->lease, .context = work};
+    struct run run = {.args = work->args, .lease = waiting->lease};
     if (outcome == INPUTS_REJECTED)
-        fail(&run, waiting->client, error, error);
+        task_report_error(&(struct task_report){.run = &run, .client = waiting->client, .task = &work->task},
+                          error);
     else if (!waiting->signal)
-        cli_message(work->args, "task %s returns to the queue: %s", task_id(work), error);
+        cli_message(work->args, "task %s returns to the queue: %s", work->task.id, error);
     return false;
 }
 
@@ -452,47 +307,71 @@ static bool fetch_inputs(struct work *work, struct slice task)
 static bool confirm(struct waiting *waiting, const struct response *grant)
 {
     struct work *work = waiting->context;
-    work->queue = response_string(grant, "queue");
-    work->task = json_array_get(json_object_get(grant->json, "tasks"), 0);
-    snprintf(work->token, sizeof work->token, "%llu", (unsigned long long)task_number(work, "token"));
-    work->received_ms = boot_ms();
+    work->task = worker_task_read(grant);
     if (!fetch_inputs(work, first_task(buffer_slice(&grant->body)))) return false;
-    if (!time_limit_ms(work)) return true;
+    if (!work->task.length_ms) return true;
+    /* If the claim has waited or was delayed, only a response to `extend` shows when its time limit ends. */
+    if (work->asked_ms && boot_ms() < work->asked_ms + work->task.length_ms / 100) {
+        set_limit(&work->task, work->asked_ms, work->task.length_ms);
+        return true;
+    }
     struct response response = {0};
     struct buffer target = {0};
-    add_action_path(&target, work, "extend");
+    worker_task_add_path(&target, &work->task, "extend");
     enum renewal_result renewal = client_lease_renew(&waiting->lease, waiting->client, target_text(&target),
                                                      client_lease_stop_ms(&waiting->lease), &response);
-    bool may_start = renewal == RENEWAL_OK && !is_cancelled(&response) && read_limit(work, &response);
+    bool may_start = renewal == RENEWAL_OK && !is_cancelled(&response) && read_limit(&work->task, &response);
     response_free(&response);
     buffer_free(&target);
     return may_start;
 }
 
+/* Returns true if the previous report has claimed a task that can start. */
+static bool take_offer(struct work *work, struct response *grant)
+{
+    if (!work->has_offer) return false;
+    if (!waiting_resume(&work->waiting) || !run_take_offer(&work->series)) {
+        *work->waiting.lease.id = 0; /* The supervisor releases the task, but that may fail. */
+        run_end_series(&work->series);
+        return false;
+    }
+    struct slice offer = buffer_slice(&work->series.offer);
+    take_u64le(&offer, &work->asked_ms);
+    buffer_add_slice(&grant->body, offer);
+    grant->json = client_json(offer);
+    bool accepted = waiting_accept(&work->waiting, grant);
+    work->asked_ms = 0;
+    return accepted;
+}
+
 /* Claims and runs one task. Returns false if the worker must stop, with the exit code in *code. */
-static bool next_task(struct work *work, const char *target, uint64_t wait_ms, int *code)
+static bool next_task(struct work *work, const char *target, uint64_t wait_ms, bool is_last, int *code)
 {
     struct response response = {0};
-    *code = EXIT_FAILED;
-    if (!waiting_open(&work->waiting)) return false;
-    *code = waiting_for(&work->waiting, target, wait_ms, &response);
+    *code = take_offer(work, &response) ? 0 : waiting_for(&work->waiting, target, wait_ms, &response);
     if (*code) {
         if (*code == EXIT_TIMEOUT && !work->waiting.timed_out)
             *code = EXIT_DONE;
         else if (*code == EXIT_TIMEOUT)
             *code = cli_failed(work->args, &response);
-        waiting_end(&work->waiting);
         response_free(&response);
         return false;
     }
-    waiting_close(&work->waiting);
-    struct run_result result = run_task(work);
-    if (result.error) *code = run_exit_code(&(struct run){.args = work->args}, &result, "");
+    struct run_result result = run_task(work, &response, is_last);
+    if (result.error) *code = run_exit_code(&work->run, &result, "");
     response_free(&response);
     work->signal = result.signal;
     bool is_ready = !work->args->pipe || result.error || result.signal || pipe_is_ready(work->args);
-    if (pipe_is_malformed()) *code = EXIT_FAILED;
-    return is_ready && !result.error && !result.signal;
+    bool is_open = work->waiting.client || waiting_open(&work->waiting);
+    if (pipe_is_malformed() || !is_open) *code = EXIT_FAILED;
+    return is_ready && is_open && !result.error && !result.signal;
+}
+
+/* The supervisor releases an offered task before the lease is revoked. */
+static void end_series(struct waiting *waiting)
+{
+    struct work *work = waiting->context;
+    run_end_series(&work->series);
 }
 
 static bool check_order(const struct cli_args *args)
@@ -513,26 +392,41 @@ static void warn_about_commas(const struct cli_args *args)
 }
 
 /* A single queue uses its own route. Several names may not fit into a URL. */
-static void build_claim(const struct work *work, struct buffer *target, struct buffer *body)
+static void build_claim(struct work *work, struct buffer *target)
 {
     const char *const *queues = work->args->operands, *order = cli_option(work->args, "order");
-    if (!queues[1]) {
-        target_add(target, "/v1/queues/%s/claim?worker=%s", queues[0], work->waiting.owner);
-        return;
-    }
-    target_add(target, "/v1/claims?worker=%s&order=%s", work->waiting.owner, order ? order : "fair");
-    struct json json = {.out = body};
+    struct json json = {.out = &work->next_claim};
     json_open(&json, '{');
-    json_open_field(&json, "queues", '[');
-    for (; *queues; queues++) json_text(&json, slice_text(*queues));
-    json_close(&json, ']');
+    json_string_field(&json, "worker", work->waiting.owner);
+    if (queues[1]) {
+        json_string_field(&json, "order", order ? order : "fair");
+        json_open_field(&json, "queues", '[');
+        for (size_t i = 0; queues[i]; i++) json_text(&json, slice_text(queues[i]));
+        json_close(&json, ']');
+    }
     json_close(&json, '}');
+    if (queues[1]) {
+        target_add(target, "/v1/claims");
+        work->waiting.body = buffer_slice(&work->next_claim);
+    } else {
+        target_add(target, "/v1/queues/%s/claim?worker=%s", queues[0], work->waiting.owner);
+    }
+}
+
+static void free_work(struct work *work)
+{
+    buffer_free(&work->series.message);
+    buffer_free(&work->series.offer);
+    buffer_free(&work->output);
+    buffer_free(&work->output_tail);
+    buffer_free(&work->next_claim);
+    buffer_free(&work->task_text);
 }
 
 int work_command(int argc, char **argv)
 {
     struct cli_args args;
-    struct buffer target = {0}, body = {0};
+    struct buffer target = {0};
     int code = EXIT_FAILED;
     uint64_t wait_ms, grace_ms;
     unsigned long left;
@@ -542,27 +436,37 @@ int work_command(int argc, char **argv)
         return code;
     warn_about_commas(&args);
     const char *worker = cli_option(&args, "worker");
-    struct work work = {.args = &args,
-                        .grace_ms = grace_ms,
-                        .waiting = {.args = &args,
-                                    .owner = worker ? worker : waiting_default_owner(),
-                                    .description = "a task",
-                                    .may_idle = true,
-                                    .pacing = RETRY_AT_ANY_PLACE,
-                                    .is_granted = has_task,
-                                    .retry_code = "queue_not_found",
-                                    .confirm = confirm,
-                                    .context = &work}};
-    struct client *client = cli_client(&args);
-    if (!client) return EXIT_FAILED;
-    build_claim(&work, &target, &body);
-    work.waiting.body = buffer_slice(&body);
-    client_close(client);
-    while (next_task(&work, target_text(&target), wait_ms, &code) && (!left || --left)) continue;
-    if (*work.waiting.lease.id && waiting_open(&work.waiting)) waiting_end(&work.waiting);
+    struct work work = {
+        .args = &args,
+        .series = {.begin = begin_task, .export_variables = export_variables, .release_offer = release_offer},
+        .waiting = {.args = &args,
+                    .owner = worker ? worker : waiting_default_owner(),
+                    .description = "a task",
+                    .may_idle = true,
+                    .pacing = RETRY_AT_ANY_PLACE,
+                    .is_granted = has_task,
+                    .retry_code = "queue_not_found",
+                    .confirm = confirm,
+                    .before_end = end_series,
+                    .context = &work}};
+    work.run = (struct run){.args = &args,
+                            .input = -1,
+                            .output = &work.output,
+                            .output_max = TASK_RESULT_MAX,
+                            .output_tail = &work.output_tail,
+                            .grace_ms = grace_ms,
+                            .exits_after_signal = true,
+                            .pipe_use = PIPE_FOR_TASK,
+                            .series = &work.series,
+                            .context = &work,
+                            .renew = extend,
+                            .finish = finish};
+    if (!waiting_open(&work.waiting)) return EXIT_FAILED;
+    build_claim(&work, &target);
+    while (next_task(&work, target_text(&target), wait_ms, left == 1, &code) && (!left || --left)) continue;
+    if (work.waiting.client) waiting_end(&work.waiting);
     buffer_free(&target);
-    buffer_free(&body);
-    buffer_free(&work.task_text);
+    free_work(&work);
     if (work.signal) signals_exit(work.signal);
     return code;
 }

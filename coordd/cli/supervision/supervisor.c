@@ -2,23 +2,23 @@
 
 #include "base/units.h"
 #include "coordd/cli/signals.h"
+#include "coordd/cli/supervision/descriptors.h"
 #include "coordd/cli/supervision/output.h"
 #include "coordd/cli/supervision/tree.h"
+#include "coordd/cli/supervision/workload.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
-    KILL_POLL_MS = 20,      /* SIGKILL is repeated at this interval, to catch newly started processes */
-    GRACE_MS = 10000,       /* time from SIGTERM to SIGKILL, if the lease lasts that long */
+    OFFER_MS = 3000, /* how long the main process has to take the next grant */
+    IDLE_POLL_MS = 60000,
     LEFTOVERS_MS = 500,     /* time for processes that end by themselves after the command, such as tee */
     SECOND_CHECK_MS = 1000, /* the pause after the first health check that a member passes */
     FAILED_CHECKS_MAX = 2,  /* a holder gives up after this many failed health checks in a row */
@@ -27,103 +27,13 @@ enum {
     DUPLICATE_SIGNAL_MS = 500 /* a signal that arrives twice within this time counts as one */
 };
 
-/* --- in both processes --- */
-
-uint64_t run_timeout_stop_ms(const struct run *run)
-{
-    if (!run->timeout_ms) return UINT64_MAX;
-    uint64_t margin_ms = run->is_deadline ? lesser(run->timeout_ms / 10, GRACE_MS)
-                                          : lesser(run->timeout_ms / 4, GRACE_MS * 3 / 2);
-    return run->started_ms + run->timeout_ms - margin_ms;
-}
-
-void shared_set_deadlines(struct shared *shared, const struct run *run)
-{
-    uint64_t stop_ms = run_timeout_stop_ms(run), kill_ms = UINT64_MAX;
-    uint64_t margin_ms = run->is_deadline ? 0 : lesser(run->timeout_ms / 10, GRACE_MS / 2);
-    if (run->timeout_ms) kill_ms = run->started_ms + run->timeout_ms - margin_ms;
-    if (!run->outlives_lease) {
-        stop_ms = lesser(stop_ms, client_lease_stop_ms(&run->lease));
-        kill_ms = lesser(kill_ms, client_lease_kill_ms(&run->lease));
-    }
-    if (atomic_load(&shared->stop_end_ms)) kill_ms = lesser(kill_ms, atomic_load(&shared->stop_end_ms));
-    atomic_store(&shared->sent_ms, run->lease.sent_ms);
-    atomic_store(&shared->kill_ms, kill_ms);
-    atomic_store(&shared->stop_ms, stop_ms);
-}
-
-/* Sends SIGCHLD to this process at the boot_ms time `ms`. A poll timeout does not advance while the
- * machine is suspended, but this timer fires immediately on resume if the time has passed. */
-static void wake_at(uint64_t ms)
-{
-    static timer_t timer;
-    static pid_t owner; /* the process that created the timer, since fork does not inherit timers */
-    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCHLD};
-    struct itimerspec at = {
-        .it_value = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000}};
-    if (owner != getpid() && timer_create(CLOCK_BOOTTIME, &event, &timer)) return;
-    owner = getpid();
-    timer_settime(timer, TIMER_ABSTIME, &at, NULL);
-}
-
-int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
-{
-    uint64_t now = boot_ms(), stop_ms = atomic_load(&shared->stop_ms),
-             kill_ms = atomic_load(&shared->kill_ms);
-    if (now >= kill_ms) {
-        if (!atomic_exchange(&shared->stopping, true) && now >= stop_ms) shared->result.lost = true;
-        if (kill_ms == atomic_load(&shared->stop_end_ms)) shared->result.grace_expired = true;
-        if (tree_signal(supervisor, SIGKILL)) shared->result.killed = true;
-        return KILL_POLL_MS;
-    }
-    if (now >= stop_ms && !atomic_exchange(&shared->stopping, true)) {
-        shared->result.lost = true;
-        tree_signal(supervisor, SIGTERM);
-    }
-    uint64_t next = now >= stop_ms ? kill_ms : lesser(stop_ms, kill_ms);
-    if (next != UINT64_MAX) wake_at(next);
-    return next - now < 1000 ? (int)(next - now) : 1000;
-}
-
-/* Output above the limit is read and discarded, so that the command never blocks on a full pipe. */
-static void capture(void *context, struct slice chunk)
-{
-    struct run *run = context;
-    struct buffer *tail = run->output_tail;
-    size_t capacity = run->output_max + 1 - run->output->size;
-    buffer_add(run->output, chunk.data, lesser(chunk.size, capacity));
-    buffer_add_slice(tail, chunk);
-    if (tail->size <= RUN_TAIL_MAX) return;
-    memmove(tail->data, tail->data + tail->size - RUN_TAIL_MAX, RUN_TAIL_MAX);
-    tail->size = RUN_TAIL_MAX;
-}
-
-bool shared_take_answer(struct shared *shared, struct run *run)
-{
-    enum pipe_answer answer = shared->result.answer = atomic_load(&shared->answer);
-    bool succeeded = answer == PIPE_DONE || run->pipe_use == PIPE_FOR_HOLDER;
-    shared->result.malformed = atomic_load(&shared->malformed);
-    shared->result.status = W_EXITCODE(succeeded ? 0 : 1, 0);
-    if (answer != PIPE_WORKING && run->output) capture(run, slice_of(shared->text, shared->text_size));
-    return answer != PIPE_WORKING;
-}
-
-bool shared_finish(struct shared *shared, struct run *run, struct client *client)
-{
-    bool abandoned = run->args->pipe && !shared->result.error && shared->result.answer == PIPE_WORKING;
-    /* Unlike the exit of a stopped command, `done` shows that the work is complete. The cluster checks the token. */
-    if (shared->result.answer == PIPE_DONE) shared->result.lost = shared->result.interrupted = false;
-    return !abandoned && run->finish(run, client, &shared->result);
-}
-
-/* --- in the supervisor --- */
-
 struct supervisor {
     struct run *run;
     struct shared *shared;
     struct client *client;
     bool left_cluster;
-    pid_t parent, command;
+    pid_t parent;
+    struct workload work;
     int fds[2]; /* the signalfd, and the pipe from the command's standard output */
     uint64_t started_ms, renew_ms;
     uint64_t check_ms;     /* when the last health check began, or the command if there was none */
@@ -134,47 +44,16 @@ struct supervisor {
     bool pausing, woken; /* pause_until is running; something has happened that ends the pause */
     /* When each signal last arrived from a sender other than the main process. */
     uint64_t direct_signal_ms[_NSIG];
-    uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
-    bool voluntary;               /* the command is being stopped while its grant is still renewed */
-    bool signalled;               /* a termination signal has reached this process */
-    bool exited, childless;       /* the command has exited; no descendant remains */
+    uint64_t cleanup_deadline_ms;        /* when to abandon the release if the main process has exited */
+    bool voluntary;                      /* the command is being stopped while its grant is still renewed */
+    bool signalled;                      /* a termination signal has reached this process */
+    struct signalfd_siginfo idle_signal; /* a termination signal that has arrived between two runs */
+    bool childless;                      /* no descendant remains */
 };
 
-/* Runs in the forked child. A failure is reported in shared->result, which is in shared memory. */
-static _Noreturn void exec_command(struct supervisor *supervisor, pid_t parent, int output)
+static bool is_stopping(const struct supervisor *supervisor)
 {
-    char **command = supervisor->run->args->command;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent) _exit(EXIT_LOST);
-    if (supervisor->run->input >= 0) dup2(supervisor->run->input, STDIN_FILENO);
-    if (output >= 0) dup2(output, STDOUT_FILENO);
-    cli_export(supervisor->run->args); /* for coordd commands that the command itself runs */
-    signals_restore();
-    /* The process may have been stopped, or the machine suspended, since the grant was received. */
-    if (boot_ms() >= atomic_load(&supervisor->shared->stop_ms)) {
-        supervisor->shared->result.lost = true;
-        _exit(EXIT_LOST);
-    }
-    execvp(command[0], command);
-    supervisor->shared->result.error = errno;
-    _exit(EXIT_NOT_FOUND);
-}
-
-static void start_command(struct supervisor *supervisor)
-{
-    int ends[2] = {-1, -1};
-    pid_t self = getpid();
-    if (!supervisor->run->args->has_command) return;
-    if (supervisor->run->output && pipe2(ends, O_CLOEXEC)) abort();
-    supervisor->command = fork();
-    if (supervisor->command == 0) exec_command(supervisor, self, ends[1]);
-    if (supervisor->command < 0) {
-        supervisor->shared->result.error = errno;
-        supervisor->exited = supervisor->childless = true;
-    }
-    if (ends[1] >= 0) close(ends[1]);
-    if (ends[0] >= 0) fcntl(ends[0], F_SETFL, O_NONBLOCK);
-    supervisor->fds[1] = ends[0];
+    return atomic_load(&supervisor->shared->phase) == PHASE_STOPPING;
 }
 
 static void kill_by(struct shared *shared, uint64_t kill_ms)
@@ -186,7 +65,7 @@ static void kill_by(struct shared *shared, uint64_t kill_ms)
 static void begin_grace(struct supervisor *supervisor)
 {
     uint64_t grace_ms = supervisor->run->stop_grace_ms, now = boot_ms();
-    uint64_t end_ms = now + lesser(grace_ms ? grace_ms : GRACE_MS, UINT64_MAX - now);
+    uint64_t end_ms = now + lesser(grace_ms ? grace_ms : STOP_GRACE_MS, UINT64_MAX - now);
     if (atomic_load(&supervisor->shared->stop_end_ms)) return;
     atomic_store(&supervisor->shared->stop_end_ms, end_ms);
     kill_by(supervisor->shared, end_ms);
@@ -209,16 +88,11 @@ static void begin_shutdown(struct supervisor *supervisor, int number)
     if (supervisor->run->stop_grace_ms) begin_grace(supervisor);
 }
 
-/* A run without a command ends as if a command had handled the signal and exited with status 0. */
-static void signal_command(struct supervisor *supervisor, int number)
+static void signal_work(struct supervisor *supervisor, int number)
 {
-    if (!supervisor->exited && signals_is_termination(number)) supervisor->shared->result.interrupted = true;
-    if (supervisor->run->args->pipe)
-        supervisor->shared->signal_due |= signals_is_termination(number);
-    else if (!supervisor->command)
-        supervisor->exited |= signals_is_termination(number);
-    else if (!supervisor->exited)
-        kill(supervisor->command, number);
+    if (!supervisor->work.exited && signals_is_termination(number))
+        supervisor->shared->result.interrupted = true;
+    supervisor->work.kind->signal(&supervisor->work, number);
 }
 
 static void hold_back_sigterm(struct supervisor *supervisor)
@@ -226,7 +100,7 @@ static void hold_back_sigterm(struct supervisor *supervisor)
     const struct run *run = supervisor->run;
     if (supervisor->grace_end_ms) return;
     supervisor->grace_end_ms = boot_ms() + run->grace_ms;
-    if (!supervisor->exited && !supervisor->shared->result.interrupted)
+    if (!supervisor->work.exited && !supervisor->shared->result.interrupted)
         cli_message(run->args, "waiting up to %s for the task to finish; a second signal interrupts it",
                     units_duration(run->grace_ms).text);
 }
@@ -237,8 +111,8 @@ static void handle_signal(struct supervisor *supervisor, int number, bool forwar
 {
     if (!forwarded) supervisor->direct_signal_ms[number] = boot_ms();
     bool duplicate =
-        supervisor->command && boot_ms() < supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS;
-    bool deliver = !supervisor->exited && !duplicate;
+        supervisor->work.command && boot_ms() < supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS;
+    bool deliver = !supervisor->work.exited && !duplicate;
     if (number == SIGTERM && deliver && supervisor->run->drain_ms && !supervisor->run->shutting_down)
         supervisor->drain_end_ms = boot_ms() + supervisor->run->drain_ms;
     if (number == SIGTERM && supervisor->drain_end_ms) deliver = false;
@@ -250,7 +124,7 @@ static void handle_signal(struct supervisor *supervisor, int number, bool forwar
     if (number == SIGTERM && supervisor->run->grace_ms)
         hold_back_sigterm(supervisor);
     else if (deliver)
-        signal_command(supervisor, number);
+        signal_work(supervisor, number);
 }
 
 /* Returns true if SIGCHLD was among the signals. */
@@ -271,8 +145,8 @@ static void reap(struct supervisor *supervisor)
     int status;
     pid_t id;
     while ((id = waitpid(-1, &status, WNOHANG)) > 0)
-        if (id == supervisor->command) {
-            supervisor->exited = true;
+        if (id == supervisor->work.command) {
+            supervisor->work.exited = true;
             if (supervisor->run->stops_leftovers) supervisor->leftovers_end_ms = boot_ms() + LEFTOVERS_MS;
             supervisor->shared->result.status = status;
         } else if (id == supervisor->run->check.process) {
@@ -281,12 +155,12 @@ static void reap(struct supervisor *supervisor)
     supervisor->childless = id < 0 && errno == ECHILD;
 }
 
-/* Ends the renewals, and makes SIGTERM due immediately and SIGKILL after GRACE_MS at the latest. */
+/* Ends the renewals, and makes SIGTERM due immediately and SIGKILL after STOP_GRACE_MS at the latest. */
 static void stop_soon(struct supervisor *supervisor)
 {
     supervisor->voluntary = false;
     atomic_store(&supervisor->shared->stop_ms, 0);
-    kill_by(supervisor->shared, boot_ms() + GRACE_MS);
+    kill_by(supervisor->shared, boot_ms() + STOP_GRACE_MS);
 }
 
 /* Makes SIGTERM due immediately. Each renewal postpones SIGKILL, up to the end of the grace period. */
@@ -301,8 +175,8 @@ static void stop_voluntarily(struct supervisor *supervisor)
  * count as a lost grant. */
 static void stop_descendants(struct supervisor *supervisor)
 {
-    if (atomic_exchange(&supervisor->shared->stopping, true)) return;
-    if (!supervisor->exited) supervisor->shared->result.interrupted = true;
+    if (!shared_begin_stop(supervisor->shared)) return;
+    if (!supervisor->work.exited) supervisor->shared->result.interrupted = true;
     if (supervisor->shared->result.rejected || getppid() != supervisor->parent)
         stop_soon(supervisor);
     else
@@ -314,15 +188,14 @@ static void stop_descendants(struct supervisor *supervisor)
  * all its descendants must have exited too. */
 static bool is_finished(const struct supervisor *supervisor)
 {
-    bool awaits_descendants = supervisor->leftovers_end_ms || atomic_load(&supervisor->shared->stopping);
-    return supervisor->exited && (supervisor->childless || !awaits_descendants);
+    bool awaits_descendants = supervisor->leftovers_end_ms || is_stopping(supervisor);
+    return supervisor->work.exited && (supervisor->childless || !awaits_descendants);
 }
 
 /* Stops the processes that the command has left running when that is due. Returns the time of the next call. */
 static uint64_t end_leftovers(struct supervisor *supervisor)
 {
-    if (!supervisor->leftovers_end_ms || supervisor->childless || atomic_load(&supervisor->shared->stopping))
-        return UINT64_MAX;
+    if (!supervisor->leftovers_end_ms || supervisor->childless || is_stopping(supervisor)) return UINT64_MAX;
     if (boot_ms() < supervisor->leftovers_end_ms) return supervisor->leftovers_end_ms;
     stop_descendants(supervisor);
     cli_message(supervisor->run->args,
@@ -335,7 +208,7 @@ static uint64_t end_leftovers(struct supervisor *supervisor)
 static uint64_t end_drain(struct supervisor *supervisor)
 {
     if (boot_ms() < supervisor->drain_end_ms) return supervisor->drain_end_ms;
-    if (supervisor->drain_end_ms) signal_command(supervisor, SIGTERM);
+    if (supervisor->drain_end_ms) signal_work(supervisor, SIGTERM);
     supervisor->drain_end_ms = 0;
     return UINT64_MAX;
 }
@@ -344,37 +217,23 @@ static uint64_t end_drain(struct supervisor *supervisor)
  * answers. Returns the time of the next call. */
 static uint64_t end_grace(struct supervisor *supervisor)
 {
-    if (!supervisor->grace_end_ms || supervisor->exited) return UINT64_MAX;
+    if (!supervisor->grace_end_ms || supervisor->work.exited) return UINT64_MAX;
     if (boot_ms() < supervisor->grace_end_ms && atomic_load(&supervisor->shared->terminations) < 2)
         return supervisor->grace_end_ms;
-    if (supervisor->run->args->pipe)
-        signal_command(supervisor, SIGTERM);
+    if (supervisor->work.kind->stops_itself)
+        signal_work(supervisor, SIGTERM);
     else
         stop_descendants(supervisor);
     return UINT64_MAX;
 }
 
-/* Ends a run without a command if the grant is lost or the main process was killed. */
-static void end_without_command(struct supervisor *supervisor)
+static void follow_work(struct supervisor *supervisor)
 {
+    struct workload *work = &supervisor->work;
     struct run_result *result = &supervisor->shared->result;
-    result->lost |= result->rejected;
-    supervisor->exited |= result->main_killed || result->lost;
-}
-
-/* Ends a run with --pipe when the program has answered, or when it can no longer be waited for. */
-static void follow_program(struct supervisor *supervisor)
-{
-    struct shared *shared = supervisor->shared;
-    if (supervisor->exited) return;
-    if (shared_take_answer(shared, supervisor->run)) {
-        supervisor->exited = true;
-    } else if (shared->result.main_killed || boot_ms() >= atomic_load(&shared->kill_ms)) {
-        atomic_store(&shared->stopping, true);
-        supervisor->exited = shared->result.lost = true;
-    } else if (shared->result.malformed && !atomic_load(&shared->stopping)) {
-        stop_voluntarily(supervisor);
-    }
+    if (!work->exited && getppid() != supervisor->parent) result->main_killed = true;
+    work->kind->follow(work);
+    if (!work->exited && result->malformed && !is_stopping(supervisor)) stop_voluntarily(supervisor);
 }
 
 /* A renewal ends the grant of a cluster that the client has left, because the new cluster rejects it. */
@@ -393,25 +252,21 @@ static int poll_hook(void *context)
     struct supervisor *supervisor = context;
     struct health_check *check = &supervisor->run->check;
     bool was_checking = check->process;
-    output_read(&supervisor->fds[1], 0, capture, supervisor->run);
+    output_read(&supervisor->fds[1], 0, run_capture, supervisor->run);
     /* Reap first: if a signal to the process group ended the command, that signal is pending here by now.
      * Reap again after each SIGCHLD, because the command may have exited in between. */
     do reap(supervisor);
     while (read_signals(supervisor));
     uint64_t wake_ms = lesser(end_drain(supervisor), health_check_enforce_timeout(check));
-    if (!supervisor->exited && getppid() != supervisor->parent) supervisor->shared->result.main_killed = true;
-    if (supervisor->run->args->pipe)
-        follow_program(supervisor);
-    else if (!supervisor->command)
-        end_without_command(supervisor);
-    if (supervisor->exited || supervisor->run->shutting_down || atomic_load(&supervisor->shared->stopping))
+    follow_work(supervisor);
+    if (supervisor->work.exited || supervisor->run->shutting_down || is_stopping(supervisor))
         health_check_cancel(check);
     notice_new_cluster(supervisor);
     supervisor->woken |= was_checking && !check->process;
     struct run_result *result = &supervisor->shared->result;
     uint64_t now = boot_ms();
-    bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->interrupted);
-    bool has_work = !supervisor->childless || supervisor->run->args->pipe;
+    bool ended_by_signal = supervisor->work.exited && (WIFSIGNALED(result->status) || result->interrupted);
+    bool has_work = !supervisor->childless || supervisor->work.kind->stops_itself;
     if (has_work && (ended_by_signal || getppid() != supervisor->parent)) stop_descendants(supervisor);
     wake_ms = lesser(wake_ms, end_grace(supervisor));
     wake_ms = lesser(wake_ms, end_leftovers(supervisor));
@@ -429,19 +284,16 @@ static void pause_until(struct supervisor *supervisor, uint64_t until_ms)
     supervisor->pausing = false;
 }
 
-/* A member reports the result with its next heartbeat, so it waits for as long as that heartbeat is still in time.
- * In a sandbox, checks keep their usual interval, and the frequent heartbeats do not wait for them. */
-static void check_health(struct supervisor *supervisor)
+/* Returns false if no check is due. In a sandbox, checks keep their usual interval, unlike the renewals. */
+static bool start_health_check(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
-    uint64_t interval_ms = client_lease_interval_ms(&run->lease), limit_ms = interval_ms / 2;
-    if (supervisor->exited || run->shutting_down || atomic_load(&supervisor->shared->stopping)) return;
-    if (run->lease.in_sandbox && boot_ms() < supervisor->check_ms + interval_ms) return;
+    uint64_t interval_ms = client_lease_interval_ms(&run->lease);
+    if (supervisor->work.exited || run->shutting_down || is_stopping(supervisor)) return false;
+    if (run->lease.in_sandbox && boot_ms() < supervisor->check_ms + interval_ms) return false;
     supervisor->check_ms = boot_ms();
-    health_check_start(&run->check, run->args, limit_ms);
-    if (!run->outlives_lease || !run->check.process || run->lease.in_sandbox) return;
-    pause_until(supervisor, boot_ms() + limit_ms);
-    poll_hook(supervisor); /* the check may just have timed out */
+    health_check_start(&run->check, run->args, interval_ms / 2);
+    return true;
 }
 
 static bool is_unhealthy_holder(const struct supervisor *supervisor)
@@ -449,7 +301,7 @@ static bool is_unhealthy_holder(const struct supervisor *supervisor)
     const struct run *run = supervisor->run;
     if (!run->check.has_passed && run->check.checked_ms < supervisor->started_ms + run->check.start_period_ms)
         return false;
-    return !run->outlives_lease && !run->shutting_down && !atomic_load(&supervisor->shared->stopping) &&
+    return !run->outlives_lease && !run->shutting_down && !is_stopping(supervisor) &&
            run->check.failures >= (run->check.has_passed ? FAILED_CHECKS_MAX : FAILED_FIRST_CHECKS_MAX);
 }
 
@@ -477,8 +329,7 @@ static void apply_renewal(struct supervisor *supervisor, enum renewal_result ren
 {
     struct run *run = supervisor->run;
     struct shared *shared = supervisor->shared;
-    bool stopping = atomic_load(&shared->stopping),
-         renewed = renewal == RENEWAL_OK || renewal == RENEWAL_YIELD;
+    bool stopping = is_stopping(supervisor), renewed = renewal == RENEWAL_OK || renewal == RENEWAL_YIELD;
     supervisor->renew_ms = renewed ? client_lease_due_ms(&run->lease) : boot_ms() + run->lease.ttl_ms / 20;
     if (!supervisor->voluntary || renewal == RENEWAL_LOST) { /* otherwise the stop keeps its cause */
         snprintf(shared->result.failure, sizeof shared->result.failure, "%s", run->lease.failure);
@@ -487,30 +338,39 @@ static void apply_renewal(struct supervisor *supervisor, enum renewal_result ren
     if (renewed && (!stopping || (supervisor->voluntary && !shared->result.killed)))
         shared_set_deadlines(shared, run);
     /* A program cannot be killed, so by default it keeps its term for as long as it needs to yield. */
-    if (renewal == RENEWAL_YIELD && run->args->pipe && !run->stop_grace_ms && !run->check.enabled &&
-        !stopping)
+    if (renewal == RENEWAL_YIELD && supervisor->work.kind->stops_itself && !run->stop_grace_ms &&
+        !run->check.enabled && !stopping)
         atomic_store(&shared->stop_end_ms, UINT64_MAX);
     if (renewal == RENEWAL_YIELD && !stopping) stop_voluntarily(supervisor);
     if (renewal == RENEWAL_LOST) stop_soon(supervisor);
 }
 
-static void renew(struct supervisor *supervisor)
+static void renew_grant(struct supervisor *supervisor)
+{
+    struct shared *shared = supervisor->shared;
+    uint64_t limit_ms = atomic_load(supervisor->voluntary ? &shared->kill_ms : &shared->stop_ms);
+    enum renewal_result renewal = supervisor->run->renew(supervisor->run, supervisor->client, limit_ms);
+    apply_renewal(supervisor, renewal);
+    if (renewal == RENEWAL_OK) start_health_check(supervisor);
+}
+
+/* A heartbeat reports the result of the health check, so it waits for the check for as long as it is still in time.
+ * The frequent heartbeats in a sandbox do not wait. */
+static void send_heartbeat(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
     bool had_passed = run->check.has_passed;
-    if (run->outlives_lease) check_health(supervisor);
+    if (start_health_check(supervisor) && run->check.process && !run->lease.in_sandbox) {
+        pause_until(supervisor, boot_ms() + client_lease_interval_ms(&run->lease) / 2);
+        poll_hook(supervisor); /* the check may just have timed out */
+    }
     if (is_finished(supervisor)) return;
     bool was_shutting_down = run->shutting_down;
-    uint64_t now = boot_ms(), limit_ms = atomic_load(&supervisor->shared->stop_ms);
-    if (supervisor->voluntary) limit_ms = atomic_load(&supervisor->shared->kill_ms);
-    if (run->outlives_lease) limit_ms = now + run->lease.ttl_ms;
-    enum renewal_result renewal = run->renew(run, supervisor->client, limit_ms);
-    apply_renewal(supervisor, renewal);
+    apply_renewal(supervisor, run->renew(run, supervisor->client, boot_ms() + run->lease.ttl_ms));
     /* A service that has just started needs a second result to become healthy, and to keep inherited shards. */
-    if (run->outlives_lease && run->check.has_passed && !had_passed)
+    if (run->check.has_passed && !had_passed)
         supervisor->renew_ms = lesser(supervisor->renew_ms, boot_ms() + SECOND_CHECK_MS);
-    if (run->outlives_lease && run->shutting_down != was_shutting_down) supervisor->renew_ms = 0;
-    if (renewal == RENEWAL_OK && !run->outlives_lease) check_health(supervisor);
+    if (run->shutting_down != was_shutting_down) supervisor->renew_ms = 0;
 }
 
 /* An involuntary stop ends the renewals, except that a member that shuts down must still drain. */
@@ -519,13 +379,14 @@ static uint64_t next_renewal_ms(const struct supervisor *supervisor)
     const struct run *run = supervisor->run;
     bool drains = run->outlives_lease && run->shutting_down && !supervisor->shared->result.rejected;
     bool renews = drains || (supervisor->voluntary && !supervisor->shared->result.killed);
-    return atomic_load(&supervisor->shared->stopping) && !renews ? UINT64_MAX : supervisor->renew_ms;
+    return is_stopping(supervisor) && !renews ? UINT64_MAX : supervisor->renew_ms;
 }
 
 /* The grant is no longer renewed, so the wait ends by `stop_ms`, which leaves time to report the result. */
 static void await_end_of_output(struct supervisor *supervisor, uint64_t stop_ms)
 {
-    output_read(&supervisor->fds[1], lesser(boot_ms() + OUTPUT_END_MS, stop_ms), capture, supervisor->run);
+    output_read(&supervisor->fds[1], lesser(boot_ms() + OUTPUT_END_MS, stop_ms), run_capture,
+                supervisor->run);
     if (supervisor->fds[1] >= 0)
         cli_message(
             supervisor->run->args,
@@ -548,9 +409,141 @@ static void await_late_signal(struct supervisor *supervisor)
              poll(&(struct pollfd){.fd = supervisor->fds[0], .events = POLLIN}, 1, DUPLICATE_SIGNAL_MS) > 0);
 }
 
+/* A command does not start after a termination signal, because it would not receive one that went to the whole job. */
+static void begin_run(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    struct shared *shared = supervisor->shared;
+    struct signalfd_siginfo early = supervisor->idle_signal;
+    *supervisor =
+        (struct supervisor){.run = run,
+                            .shared = shared,
+                            .client = supervisor->client,
+                            .parent = supervisor->parent,
+                            .work = {.kind = workload_kind_of(run->args), .run = run, .shared = shared},
+                            .fds = {supervisor->fds[0], -1}};
+    if (run->series) {
+        shared_read_mail(shared, &run->series->message);
+        run->series->offer.size = 0;
+        run->series->begin(run, buffer_slice(&run->series->message));
+    }
+    if (early.ssi_signo && !supervisor->work.kind->stops_itself)
+        supervisor->work.exited = shared->result.interrupted = true;
+    else
+        supervisor->fds[1] = supervisor->work.kind->start(&supervisor->work);
+    if (early.ssi_signo)
+        handle_signal(supervisor, (int)early.ssi_signo, (pid_t)early.ssi_pid == supervisor->parent);
+}
+
+static void supervise(struct supervisor *supervisor)
+{
+    struct shared *shared = supervisor->shared;
+    supervisor->started_ms = supervisor->check_ms = boot_ms();
+    supervisor->renew_ms = client_lease_due_ms(&supervisor->run->lease);
+    client_set_poll_hook(supervisor->client, supervisor->fds, poll_hook, supervisor);
+    while (poll_hook(supervisor) >= 0)
+        if (is_unhealthy_holder(supervisor))
+            give_up_grant(supervisor);
+        else if (boot_ms() < next_renewal_ms(supervisor))
+            pause_until(supervisor, next_renewal_ms(supervisor));
+        else if (supervisor->run->outlives_lease)
+            send_heartbeat(supervisor);
+        else
+            renew_grant(supervisor);
+    uint64_t stop_ms = atomic_exchange(&shared->stop_ms, UINT64_MAX);
+    atomic_store(&shared->kill_ms, UINT64_MAX);
+    await_end_of_output(supervisor, stop_ms);
+    await_late_signal(supervisor);
+}
+
+static void begin_cleanup(struct supervisor *supervisor)
+{
+    supervisor->cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
+    client_set_poll_hook(supervisor->client, NULL, cleanup_poll_hook, supervisor);
+}
+
+/* --- between the runs of a series --- */
+
+static bool is_dismissed(const struct supervisor *supervisor)
+{
+    return getppid() != supervisor->parent || atomic_load(&supervisor->shared->dismissed);
+}
+
+/* Processes that a command has left running would be stopped together with a later command. They move to the main
+ * process when this one exits. */
+static bool can_stay(const struct supervisor *supervisor)
+{
+    const struct run_result *result = &supervisor->shared->result;
+    return supervisor->run->series && supervisor->childless && !is_dismissed(supervisor) && !result->signal &&
+           !result->release_failed && !client_has_left_cluster(supervisor->client);
+}
+
+static void finish_run(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    struct shared *shared = supervisor->shared;
+    atomic_store(&shared->phase, PHASE_REPORTING);
+    if (run->series) run->series->may_acquire = can_stay(supervisor);
+    begin_cleanup(supervisor);
+    shared->result.release_failed = !shared_finish(shared, run, supervisor->client);
+    shared->result.has_offer = run->series && run->series->offer.size;
+}
+
+static void release_offer(struct supervisor *supervisor)
+{
+    begin_cleanup(supervisor);
+    supervisor->run->series->release_offer(supervisor->run, supervisor->client);
+}
+
+/* Signals that do not terminate are meant for a command, and are dropped while none is running. */
+static void read_idle_signals(struct supervisor *supervisor)
+{
+    struct signalfd_siginfo info;
+    while (read(supervisor->fds[0], &info, sizeof info) == sizeof info)
+        if (signals_is_termination((int)info.ssi_signo) && !supervisor->idle_signal.ssi_signo)
+            supervisor->idle_signal = info;
+}
+
+static int idle_poll_hook(void *context)
+{
+    struct supervisor *supervisor = context;
+    read_idle_signals(supervisor);
+    if (!is_dismissed(supervisor) && atomic_load(&supervisor->shared->phase) == PHASE_IDLE)
+        return IDLE_POLL_MS;
+    read_idle_signals(supervisor); /* One may have arrived just before the run began. */
+    return -1;
+}
+
+static void idle_until(struct supervisor *supervisor, uint64_t until_ms)
+{
+    client_set_poll_hook(supervisor->client, supervisor->fds, idle_poll_hook, supervisor);
+    client_pause(supervisor->client, until_ms);
+}
+
+/* Returns false if there is no further run. The main process resets `shared` for that run after PHASE_IDLE. */
+static bool await_next_run(struct supervisor *supervisor)
+{
+    struct shared *shared = supervisor->shared;
+    bool has_offer = shared->result.has_offer;
+    if (!can_stay(supervisor)) {
+        if (has_offer) release_offer(supervisor);
+        return false;
+    }
+    if (supervisor->fds[1] >= 0) close(supervisor->fds[1]);
+    supervisor->fds[1] = -1;
+    if (has_offer) shared_write_mail(shared, buffer_slice(&supervisor->run->series->offer));
+    atomic_store(&shared->offers, has_offer);
+    atomic_store(&shared->phase, PHASE_IDLE);
+    kill(supervisor->parent, SIGCHLD);
+    if (has_offer) idle_until(supervisor, boot_ms() + lesser(supervisor->run->lease.ttl_ms / 4, OFFER_MS));
+    if (atomic_exchange(&shared->offers, false)) release_offer(supervisor);
+    idle_until(supervisor, UINT64_MAX);
+    return atomic_load(&shared->phase) != PHASE_IDLE;
+}
+
 void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
 {
-    struct supervisor supervisor = {.run = run, .shared = shared, .parent = parent, .fds = {-1, -1}};
+    struct supervisor supervisor = {.run = run, .shared = shared, .parent = parent};
     char error[512];
     sigset_t signals;
     sigfillset(&signals); /* includes Ctrl-Z, so that the lease of a suspended job is still renewed */
@@ -562,30 +555,18 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     /* clears the inherited list, since every future descendant belongs to the command */
     tree_exclude_existing();
     if (run->args->pipe) pipe_detach(); /* The program must notice when the main process dies. */
-    start_command(&supervisor);         /* before any connection exists that the command could inherit */
-    cli_hide(run->args, "keeper");      /* pkill -9 -f 'coordd lock' then misses this process too */
+    if (run->series) descriptors_note_inherited();
+    begin_run(&supervisor);        /* before any connection exists that the command could inherit */
+    cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
     supervisor.client = client_open(&run->args->cluster, error, sizeof error);
     if (!supervisor.client) abort();
     client_hold(supervisor.client);
-    supervisor.started_ms = supervisor.check_ms = boot_ms();
-    supervisor.renew_ms = client_lease_due_ms(&run->lease);
-    client_set_poll_hook(supervisor.client, supervisor.fds, poll_hook, &supervisor);
-    while (poll_hook(&supervisor) >= 0)
-        if (is_unhealthy_holder(&supervisor))
-            give_up_grant(&supervisor);
-        else if (boot_ms() < next_renewal_ms(&supervisor))
-            pause_until(&supervisor, next_renewal_ms(&supervisor));
-        else
-            renew(&supervisor);
-    uint64_t stop_ms = atomic_exchange(&shared->stop_ms, UINT64_MAX);
-    atomic_store(&shared->kill_ms, UINT64_MAX);
-    await_end_of_output(&supervisor, stop_ms);
-    await_late_signal(&supervisor);
-    shared->ended = true;
-    supervisor.cleanup_deadline_ms = boot_ms() + CLIENT_RETRY_MS;
-    client_set_poll_hook(supervisor.client, NULL, cleanup_poll_hook, &supervisor);
-    shared->result.release_failed = !shared_finish(shared, run, supervisor.client);
+    for (;; begin_run(&supervisor)) {
+        supervise(&supervisor);
+        finish_run(&supervisor);
+        if (!await_next_run(&supervisor)) break;
+    }
     client_close(supervisor.client);
-    shared->finished = true;
+    atomic_store(&shared->phase, PHASE_FINISHED);
     _exit(0);
 }
