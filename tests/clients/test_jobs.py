@@ -69,6 +69,19 @@ def test_a_change_during_a_run_waits_for_it_and_supersedes_its_retry(everyone: E
         assert (t.task(old)["state"], t.task(old)["attempts"]) == ("cancelled", 1), t.name
 
 
+def test_debounced_calls_keep_their_order_when_several_keys_share_batches(everyone: Everyone) -> None:
+    @everyone
+    def _(t: Case) -> None:
+        def change_in_batches() -> bool:
+            calls = [client.send("changes", **named(t), arguments=values(*range(10)), key=key, debounce=HOUR) for key in "abcdef"]
+            assert [text_of(t, id) for call in calls for id in set(call.result())] == ["9"] * len(calls), t.name
+            return any(b"separable" in request.body for request in relay.matching("/v1/batch"))
+
+        relay = t.relay(lambda _: 0.01)
+        client = t.client([relay.url])
+        eventually(change_in_batches, "the calls share an array")
+
+
 def test_debounced_calls_that_are_not_awaited_keep_their_order(everyone: Everyone) -> None:
     """There are more calls than a group keeps in order."""
     @everyone

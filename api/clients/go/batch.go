@@ -17,6 +17,9 @@ const (
 	batchCalls        = 250
 	batchBodyBytes    = 256 << 10
 	batchPause        = 10 * time.Second // How long calls are sent singly after a node or a proxy has rejected a batch.
+
+	burstGap   = 100 * time.Microsecond // Enqueues that start this close together begin a burst. Half of this pause ends it.
+	burstLimit = time.Millisecond
 )
 
 var batchOperation = &operation{name: "batch", method: "POST", path: "/v1/batch", rawBody: "requests"}
@@ -29,6 +32,8 @@ type lane struct {
 	queue           []*batchedCall
 	pausedUntil     time.Duration
 	ungroupedUntil  time.Duration
+	lastEnqueue     time.Duration
+	bursty          bool // The latest batch with enqueues had many, so the next enqueue probably has company too.
 }
 
 type lanes struct{ reads, writes, releases [64]lane }
@@ -64,10 +69,16 @@ func (c *Client) laneOf(r *request, limit time.Duration) *lane {
 }
 
 // enterDirectly reports whether the call should be sent singly. The caller must then call leaveDirectly.
-func (l *lane) enterDirectly() bool {
+// The enqueues of a burst skip the single requests, because their group is one log entry and wakes a worker only once.
+func (l *lane) enterDirectly(r *request) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	direct := l.batches == 0 && l.direct < directCalls || l.pausedUntil > 0 && now() < l.pausedUntil
+	inBurst := false
+	if r.groupQueue() != "" {
+		at := now()
+		inBurst, l.lastEnqueue = l.bursty || l.direct > 0 && at-l.lastEnqueue < burstGap, at
+	}
+	direct := l.batches == 0 && l.direct < directCalls && !inBurst || l.pausedUntil > 0 && now() < l.pausedUntil
 	if direct {
 		l.direct++
 	}
@@ -84,14 +95,17 @@ func (l *lane) leaveDirectly() {
 func (c *Client) attemptInBatch(ctx context.Context, l *lane, r *request, limit time.Duration) *batchedCall {
 	call := &batchedCall{queue: r.groupQueue(), key: r.key, pin: r.pin, limit: limit, done: make(chan struct{})}
 	if call.item, call.task = r.batchItem(call.queue); call.item == nil || ctx.Err() != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.bursty = false // Large enqueues would otherwise keep being encoded twice.
 		return nil
 	}
 	node, queued := c.router.choose(forCall), now()
 	l.mu.Lock()
 	l.queue = append(l.queue, call)
 	if l.batches == 0 || l.batches < concurrentBatches && len(l.queue)%batchCalls == 0 {
+		go c.sendBatches(l, call.queue != "" && l.batches == 0 && l.direct < directCalls)
 		l.batches++
-		go c.sendBatches(l)
 	}
 	l.mu.Unlock()
 	select {
@@ -138,12 +152,39 @@ func (l *lane) take() (calls []*batchedCall, groups []callGroup) {
 	}
 	if calls == nil {
 		l.batches, l.queue = l.batches-1, nil
+	} else if calls[0].queue != "" {
+		l.bursty = len(calls) >= directCalls
 	}
 	return calls, l.formGroups(calls)
 }
 
-func (c *Client) sendBatches(l *lane) {
+// gather lets other goroutines run for as long as their enqueues keep arriving. A timer would take at least a millisecond.
+func (l *lane) gather() {
+	for end, more := now()+burstLimit, true; more; {
+		runtime.Gosched()
+		l.mu.Lock()
+		more = now() < min(l.lastEnqueue+burstGap/2, end) && len(l.queue) < batchCalls
+		l.mu.Unlock()
+	}
+}
+
+// detach counts the caller's batch as a single request, so that later calls do not queue behind it. It fails if some already do.
+func (l *lane) detach() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.queue) > 0 {
+		return false
+	}
+	l.batches, l.direct = l.batches-1, l.direct+1
+	return true
+}
+
+func (c *Client) sendBatches(l *lane, burst bool) {
+	if burst {
+		l.gather()
+	}
 	for calls, groups := l.take(); calls != nil; calls, groups = l.take() {
+		burst = burst && l.detach()
 		if served, rejected := c.sendBatch(l, calls, groups); !served {
 			l.mu.Lock()
 			if calls, l.queue = append(calls, l.queue...), nil; rejected {
@@ -151,8 +192,14 @@ func (c *Client) sendBatches(l *lane) {
 			}
 			l.mu.Unlock()
 		}
+		if burst {
+			l.leaveDirectly()
+		}
 		for _, call := range calls {
 			close(call.done)
+		}
+		if burst {
+			return
 		}
 		if len(calls) > directCalls { // Fewer callers should return to single requests.
 			runtime.Gosched() // The callers that were just woken can join the next batch.

@@ -50,6 +50,7 @@ type request struct {
 	dials          bool // The next attempt needs a new connection.
 	stream         bool
 	idleClaim      bool // It is the claim of a worker, which may wait for any time.
+	waitsBriefly   bool
 	lastFailure    string
 	err            error // An invalid request fails with this error when it is sent.
 }
@@ -91,6 +92,12 @@ func newRequest(name string, arguments api.Args) *request {
 	return r
 }
 
+// waitBriefly lets the claim of a report wait. The request keeps the time limits and the failover of an ordinary call.
+// A node may have no room for a wait, so a retry omits it unless an earlier attempt may have used the key.
+func (r *request) waitBriefly(wait time.Duration) {
+	r.arguments["claim"].(api.Args)["wait"], r.waitsBriefly = duration(wait), true
+}
+
 func (r *request) doubtful() bool { return len(r.doubtfulWaits) > 0 }
 
 func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
@@ -130,6 +137,9 @@ func takeQuery(arguments api.Args) string {
 func (r *request) encode(f *flight, token string, wait time.Duration) (*message, error) {
 	if r.err != nil {
 		return nil, r.err
+	}
+	if r.waitsBriefly && r.sendings > 0 && !r.doubtful() {
+		delete(r.arguments["claim"].(api.Args), "wait")
 	}
 	arguments := maps.Clone(r.arguments)
 	if r.canShortenWait {

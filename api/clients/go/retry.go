@@ -186,7 +186,7 @@ func (c *Client) send(ctx context.Context, r *request, patience, limit time.Dura
 	var batched *batchedCall
 	if r.abandonedBatch != nil {
 		<-r.abandonedBatch // An undo must not overtake what it undoes.
-	} else if l := c.laneOf(r, limit); l != nil && l.enterDirectly() {
+	} else if l := c.laneOf(r, limit); l != nil && l.enterDirectly(r) {
 		defer l.leaveDirectly()
 	} else if l != nil {
 		if batched = c.attemptInBatch(ctx, l, r, limit); batched != nil && batched.failed == nil {

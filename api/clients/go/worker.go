@@ -94,8 +94,10 @@ type worker struct {
 	running   map[*Grant]struct{}
 	reports   map[string][]*report // The unsent reports of each queue that has some.
 	reporting map[string]bool      // The queues for which a report is in flight.
-	polling   bool
-	reserved  int // Slots for which a claim is in flight.
+	polling   bool                 // A claim is waiting. If it belongs to a report, that does not count in reporting.
+	pace      reportPace
+	gathered  *time.Timer // It wakes the worker when it stops waiting for its handlers.
+	reserved  int         // Slots for which a claim is in flight.
 	releasing int
 	err       error
 }
@@ -116,7 +118,8 @@ func (w *worker) run(ctx context.Context) {
 	defer w.stop()
 	finishing, abandon := context.WithCancel(w.client.background)
 	defer abandon()
-	w.finishing = finishing
+	w.finishing, w.gathered = finishing, time.AfterFunc(never, func() { w.post(func() {}) })
+	defer w.gathered.Stop()
 	for w.claiming.Err() == nil {
 		w.serve(w.claiming.Done(), func() bool { return true })
 	}
@@ -160,8 +163,13 @@ func (w *worker) serve(until <-chan struct{}, condition func() bool) {
 	}
 }
 
-// dispatch starts the requests that are due. A report carries a claim that does not wait, and a claim that waits runs concurrently.
+// dispatch starts the requests that are due. A report carries a claim, and only one claim waits at a time.
 func (w *worker) dispatch() {
+	if left := w.pace.gatherTime(len(w.running)); left > 0 && w.claiming.Err() == nil {
+		w.gathered.Reset(left)
+		return
+	}
+	w.gathered.Stop()
 	for queue := range w.reports {
 		if !w.reporting[queue] {
 			w.report(queue)
@@ -186,14 +194,23 @@ func (w *worker) claimOf(slots int) api.Args {
 }
 
 func (w *worker) poll(slots int) {
-	w.polling = true
 	r := w.claims.next(w.claimOf(slots), w.client.crowd.claimWait(len(w.client.endpoints()))).pinned(&pin{})
 	r.idleClaim = r.wait >= pollWait
-	w.exchange(w.claiming, r, slots, func(d delivery, err error) {
-		w.polling = false
+	w.awaitTasks(w.claiming, r, slots, func(d delivery, err error) {
 		if !w.client.crowd.excusesClaim(r.wait, err) {
 			w.stopIfRejected(w.claims.observe(r, len(d.tasks) > 0, err))
 		}
+	})
+}
+
+// awaitTasks is exchange for the one claim that waits.
+func (w *worker) awaitTasks(ctx context.Context, r *request, slots int, done func(delivery, error)) {
+	sent := now()
+	w.polling = true
+	w.exchange(ctx, r, slots, func(d delivery, err error) {
+		w.polling = false
+		w.pace.waited(sent, len(d.tasks) > 0)
+		done(d, err)
 	})
 }
 
@@ -219,24 +236,35 @@ func (w *worker) report(queue string) {
 	} else if slots > 0 {
 		arguments["claim"] = w.claims.fromAll(w.claimOf(slots))
 	}
-	if w.reports[queue], w.reporting[queue] = pending[count:], true; count == len(pending) {
+	if w.reports[queue] = pending[count:]; count == len(pending) {
 		delete(w.reports, queue)
 	}
-	w.exchange(w.finishing, newRequest("queue.next", arguments).pinned(batch[0].grant.pin), slots, func(_ delivery, err error) {
+	r := newRequest("queue.next", arguments).pinned(batch[0].grant.pin)
+	if slots > 0 && !w.polling && count == len(pending) && len(w.claims.queues) == 1 && w.pace.expectsTasks() && r.err == nil {
+		r.waitBriefly(reportWait)
+		w.awaitTasks(w.finishing, r, slots, func(_ delivery, err error) { w.reported(batch, err) })
+		return
+	}
+	w.reporting[queue] = true
+	w.exchange(w.finishing, r, slots, func(_ delivery, err error) {
 		delete(w.reporting, queue)
-		if p := refusal(err); p.Status == 400 || p.Status == 413 || p.Status == 422 || p.Code == storageFull && !alone {
-			w.isolate(batch, err)
-			return
-		}
-		w.stopIfRejected(err)
-		for _, r := range batch {
-			if err != nil && w.claiming.Err() == nil && now() < r.expiresAt {
-				w.addReport(r)
-			} else if err != nil {
-				w.client.log().Warn("coordd: could not report a task, whose claim expires", "task", r.grant.Name, "error", err)
-			}
-		}
+		w.reported(batch, err)
 	})
+}
+
+func (w *worker) reported(batch []*report, err error) {
+	if p := refusal(err); p.Status == 400 || p.Status == 413 || p.Status == 422 || p.Code == storageFull && !batch[0].alone {
+		w.isolate(batch, err)
+		return
+	}
+	w.stopIfRejected(err)
+	for _, r := range batch {
+		if err != nil && w.claiming.Err() == nil && now() < r.expiresAt {
+			w.addReport(r)
+		} else if err != nil {
+			w.client.log().Warn("coordd: could not report a task, whose claim expires", "task", r.grant.Name, "error", err)
+		}
+	}
 }
 
 // isolate ensures that a report that the node rejects affects only its own task, and that a rejected claim affects no report.

@@ -143,7 +143,8 @@ async def perform(scope, do, client=None, target=None, **options):
             calls = [c.enqueue(options["queue"], number, group=options["group"]) for number in range(options["count"])]
             return len(set(await asyncio.gather(*calls)))
         case "burst":
-            return len(set(await asyncio.gather(*(c.enqueue(options["queue"]) for _ in range(options["count"])))))
+            calls = [c.enqueue(options["queue"], options.get("payload")) for _ in range(options["count"])]
+            return len(set(await asyncio.gather(*calls)))
         case "occupy":
             busy = [asyncio.get_running_loop().run_in_executor(None, open, options["file"]) for _ in range(64)]
             emit(scope.id, "occupied")

@@ -61,6 +61,16 @@ class Scope:
         return common.end_attempt(task)
 
 
+def burst(c: coordd.Client, queue: str, count: int, payload: object = None) -> int:
+    def enqueue(_: int) -> str:
+        started.wait()
+        return c.enqueue(queue, payload)
+
+    started = threading.Barrier(count)
+    with ThreadPoolExecutor(count) as pool:
+        return len(set(pool.map(enqueue, range(count))))
+
+
 def perform(scope, do, client=None, target=None, **options):
     c, other = clients.get(client), scopes.get(target)
     common.resolve_grants(options, scopes)
@@ -131,8 +141,7 @@ def perform(scope, do, client=None, target=None, **options):
         case "burst" if "group" in options:
             return len({c.enqueue(options["queue"], number, group=options["group"]) for number in range(options["count"])})
         case "burst":
-            with ThreadPoolExecutor(options["count"]) as pool:
-                return len(set(pool.map(c.enqueue, [options["queue"]] * options["count"])))
+            return burst(c, **options)
         case "occupy":
             emit(scope.id, "occupied")
         case "saturate":

@@ -158,8 +158,8 @@ const COMMANDS = {
   delete: (_, c, { key }) => c.delete(key),
   txn: (_, c, { fence, ...transaction }) => c.txn(transaction, { fence }),
   enqueue: (_, c, { queue, payload }) => c.enqueue(queue, payload),
-  async burst(_, c, { queue, count, group }) {
-    const calls = Array.from({ length: count }, (_, index) => c.enqueue(queue, group && index, { group }));
+  async burst(_, c, { queue, count, group, payload }) {
+    const calls = Array.from({ length: count }, (_, index) => c.enqueue(queue, group ? index : payload, { group }));
     return new Set(await Promise.all(calls)).size;
   },
   occupy(scope, _, { file }) {

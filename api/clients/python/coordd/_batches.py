@@ -19,13 +19,15 @@ CONCURRENT_BATCHES = 4
 BATCH_CALLS, BATCH_BYTES = 250, 256 * 1024
 BATCH_PAUSE = 10.0  # How long calls are sent singly after a node or a proxy has rejected a batch.
 GROUP_PAUSE = 60.0  # How long enqueues are not combined after a node has rejected a group of them.
+BURST_GAP = 0.0003  # The enqueues of threads that start this close together begin a burst. Half of this pause ends it.
+BURST_LIMIT = 0.002
 
 
 class Call:
     """The step of a flow that offers an attempt for a batch. If `outcome` is None afterwards, the attempt was not executed."""
 
     __slots__ = ("encode", "lane", "limit", "item", "waiter", "taken", "withdrawn", "done", "outcome", "sent", "route", "direct",
-                 "queue", "task", "key", "pin", "cluster", "operation")
+                 "queue", "task", "key", "pin", "cluster", "operation", "may_group")
     item: bytes
     task: bytes  # The arguments without the queue, if `queue` is set.
     waiter: object  # What the driver needs to wake the caller.
@@ -34,9 +36,11 @@ class Call:
     pin: Pin | None
     cluster: str  # The cluster that has responded.
 
-    def __init__(self, operation: str, encode: Callable[["Call"], bytes], kind: str, limit: float) -> None:
+    def __init__(self, operation: str, encode: Callable[["Call"], bytes], kind: str, limit: float,
+                 may_group: bool = False) -> None:
         self.operation, self.encode, self.lane, self.limit = operation, encode, (kind, math.frexp(limit)[1]), limit
         self.taken = self.withdrawn = self.done = False
+        self.may_group = may_group
         self.outcome: Any = None
         self.queue = b""  # The JSON string of the queue, if this is an enqueue that may join a group.
         self.key = ""  # The idempotency key that its group has assigned.
@@ -48,19 +52,36 @@ class Lane:
 
     def __init__(self, wake: Callable[[Any], object]) -> None:
         self._wake = wake
-        self._direct: set[Call] = set()  # The calls that are being sent singly.
+        self._direct: set[Call] = set()  # The calls that are being sent singly, and the first call of each burst.
         self._queue: deque[Call] = deque()
         self._places = [None] * CONCURRENT_BATCHES  # Each sender holds one of them.
         self._in_flight: set[Call] = set()  # The first call of each batch.
         self._starting = False
-        self._paused_until = self.ungrouped_until = 0.0
+        self._paused_until = self.ungrouped_until = self._last_enqueue = 0.0
+        self._bursty = False  # The latest batch with enqueues had many, so the next enqueue probably has company too.
 
-    def accepts(self, call: Call) -> bool:
-        """Returns False if the call must be sent singly."""
-        busy = self._queue or self._in_flight or len(self._direct) >= DIRECT_CALLS
+    @property
+    def _full(self) -> bool:
+        return bool(self._in_flight) or len(self._direct) >= DIRECT_CALLS
+
+    def note_enqueue(self) -> bool:
+        """Returns whether the enqueue of a thread seems to belong to a burst."""
+        previous, self._last_enqueue = self._last_enqueue, now()
+        return self._bursty or bool(self._direct) and self._last_enqueue - previous < BURST_GAP
+
+    def gathers(self, since: float) -> bool:
+        """Returns whether the enqueues of a burst keep arriving from other threads."""
+        return not self._full and now() < min(self._last_enqueue + BURST_GAP / 2, since + BURST_LIMIT)
+
+    def accepts(self, call: Call, in_burst: bool) -> bool:
+        """Returns False if the call must be sent singly.
+
+        The enqueues of a burst skip the single requests, because their group is one log entry and wakes a worker only once."""
+        busy = in_burst or self._queue or self._full
         if busy and not (self._paused_until and now() < self._paused_until) and (item := call.encode(call)):
             call.item = item
             return True
+        self._bursty &= not in_burst  # Large enqueues would otherwise keep being encoded twice.
         call.direct = self._direct
         self._direct.add(call)
         return False
@@ -92,6 +113,25 @@ class Lane:
     def return_place(self) -> None:
         self._places.append(None)
 
+    @property
+    def has_burst(self) -> bool:
+        """Whether the queued calls could have been sent singly."""
+        with suppress(IndexError):
+            return bool(self._queue[0].queue) and not self._full
+        return False
+
+    def detach(self, calls: list[Call]) -> bool:
+        """Counts a batch as a single request, so that later calls do not queue behind it, and gives up its sender's place.
+
+        Returns False if the sender must continue, because calls are queued already."""
+        self._direct.add(calls[0])
+        self._in_flight.discard(calls[0])
+        self.return_place()
+        if not (self._queue and self._take_place()):
+            return True
+        self._in_flight.add(calls[0])
+        return False
+
     def take(self) -> list[Call]:
         calls: list[Call] = []
         size = 0
@@ -106,6 +146,8 @@ class Lane:
                         size += len(call.item)
             if calls:
                 self._in_flight.add(calls[0])
+                if calls[0].queue:
+                    self._bursty = len(calls) >= DIRECT_CALLS
                 return calls
             self.return_place()
             if not (self._queue and self._take_place()):  # Another thread may have added a call just now.
@@ -117,6 +159,7 @@ class Lane:
     def finish(self, calls: list[Call], served: bool) -> None:
         """After a failure, the queued calls are sent singly, so that each one fails over or gives up in its own time."""
         self._in_flight.discard(calls[0])
+        self._direct.discard(calls[0])
         with suppress(IndexError):
             while not served:
                 calls.append(self._queue.popleft())

@@ -101,7 +101,8 @@ class Sockets:
                 step = flow.send(outcome)
                 if isinstance(step, Call):
                     outcome = None
-                    if (lane := self._lanes[step.lane]).accepts(step):
+                    lane = self._lanes[step.lane]
+                    if lane.accepts(step, step.may_group and lane.note_enqueue()):
                         self._join(lane, step)
                 elif isinstance(step, Exchange):
                     outcome = self._attempt(step)
@@ -140,9 +141,15 @@ class Sockets:
                 self._start_sender(lane)
 
     def _start_sender(self, lane: Lane) -> None:
+        def gather_and_send() -> None:
+            start = now()
+            while lane.gathers(start):
+                time.sleep(0)  # The other callers get the GIL.
+            self.run(sender)
+
         sender = self._nodes.send_batches(lane)
         try:
-            threads.start("coordd-batches", lambda: self.run(sender))
+            threads.start("coordd-batches", gather_and_send)
         except RuntimeError:  # The process has too many threads, or is exiting.
             reraise_signal()
             self.run(sender)

@@ -47,6 +47,7 @@ class Streams:
         self._orphans: dict[asyncio.Task[Connection], Endpoint] = {}  # The dials for which no attempt waits.
         self._kept_until: dict[Endpoint, float] = {}  # The connection of such a dial stays, even if the client has left its node.
         self._ended = False
+        self._arriving = 0  # The enqueues that are in `_has_company`.
         self._buffer = memoryview(bytearray(65536))
 
     async def run(self, flow: Flow[T]) -> T:
@@ -57,7 +58,8 @@ class Streams:
                 step = flow.send(outcome)
                 if isinstance(step, Call):
                     outcome = None
-                    if (lane := self._lanes[step.lane]).accepts(step):
+                    in_burst = step.may_group and await self._has_company()
+                    if (lane := self._lanes[step.lane]).accepts(step, in_burst):
                         await self._join(lane, step)
                 elif isinstance(step, Exchange):
                     outcome = await self._attempt(step)
@@ -85,6 +87,15 @@ class Streams:
         await asyncio.wait([first], timeout=step.head_start)
         others = [] if first.done() else [self.run(each) for each in step.flows[1:]]
         return await asyncio.gather(first, *others, return_exceptions=True)
+
+    async def _has_company(self) -> bool:
+        """Returns whether further enqueues have started in the same event-loop iteration."""
+        self._arriving += 1
+        try:
+            await asyncio.sleep(0)
+            return self._arriving > 1
+        finally:
+            self._arriving -= 1
 
     def _join(self, lane: Lane, call: Call) -> asyncio.Future[None]:
         future = self._loop.create_future()

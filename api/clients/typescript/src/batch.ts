@@ -1,7 +1,7 @@
 // Combines the first attempts of concurrent calls into batches. Each call has its own idempotency key, and retries singly.
 
 import { setImmediate } from "node:timers";
-import type { BatchItem } from "./request.js";
+import type { BatchItem, Request } from "./request.js";
 import { onAbort } from "./signals.js";
 import { now } from "./time.js";
 
@@ -26,6 +26,13 @@ interface Call<Outcome> {
   forgetSignal: (() => void) | undefined;
 }
 
+function conclude<Outcome>(calls: Call<Outcome>[], outcomes: Outcome[]): void {
+  calls.forEach((call, index) => {
+    call.forgetSignal?.();
+    call.resolve(outcomes[index]);
+  });
+}
+
 /** Splits the items of a request that was too large. */
 export function halves<T>(items: T[]): [T[], T[]] {
   const middle = Math.floor(items.length / 2);
@@ -34,20 +41,28 @@ export function halves<T>(items: T[]): [T[], T[]] {
 
 /** The calls of a lane are of one kind and have similar time limits, so that none waits behind a much more patient one. */
 export class BatchLane<Outcome> {
-  /** The number of calls that are being sent singly. */
+  /** The number of calls that are being sent singly. A burst of enqueues counts as one. */
   direct = 0;
   /** The batches that wait to be sent. New calls join the last one, whose items have `#lastLength` characters. */
   readonly #queue: Call<Outcome>[][] = [];
   #lastLength = 0;
   #batches = 0;
   #pausedUntil = 0;
+  /** The queue was started by an enqueue that could have been sent singly. */
+  #burst = false;
 
   constructor(private readonly send: (items: BatchItem[], limit: number) => Promise<BatchResult<Outcome>>) {}
 
-  /** Whether a new call should join a batch. */
-  get busy(): boolean {
-    if (this.#pausedUntil && now() < this.#pausedUntil) return false;
+  get #busy(): boolean {
     return this.#batches > 0 || this.#queue.length > 0 || this.direct >= DIRECT_CALLS;
+  }
+
+  /**
+   * Whether a new call should join a batch. An enqueue always looks for others in the same event-loop iteration,
+   * because their group is one log entry and wakes a worker only once.
+   */
+  accepts({ mayGroup }: Request): boolean {
+    return (mayGroup || this.#busy) && !(this.#pausedUntil && now() < this.#pausedUntil);
   }
 
   /** Returns nothing if the call was not executed and must be sent singly. */
@@ -71,6 +86,7 @@ export class BatchLane<Outcome> {
       if (last.push(call) === BATCH_CALLS || this.#lastLength >= BATCH_LENGTH) this.#flush();
     } else {
       this.#lastLength = call.item.text.length;
+      this.#burst = !this.#busy;
       this.#queue.push([call]);
       if (!this.#batches) setImmediate(() => this.#flush());
     }
@@ -82,19 +98,22 @@ export class BatchLane<Outcome> {
     do calls = this.#queue.shift()?.filter(({ withdrawn }) => !withdrawn);
     while (calls?.length === 0);
     if (!calls) return;
-    const batch = this.#run(calls);
+    const burst = this.#burst && !this.#queue.length;
+    this.#burst = false;
+    if (burst && calls.length === 1) return conclude(calls, []);
+    const batch = this.#run(calls, burst);
     for (const call of calls) call.batch = batch;
   }
 
-  async #run(calls: Call<Outcome>[]): Promise<void> {
-    this.#batches++;
+  /** Later calls do not queue behind a burst. */
+  async #run(calls: Call<Outcome>[], burst: boolean): Promise<void> {
+    if (burst) this.direct++;
+    else this.#batches++;
     const { served, outcomes } = await this.send(calls.map(({ item }) => item), Math.min(...calls.map(({ limit }) => limit)));
-    this.#batches--;
+    if (burst) this.direct--;
+    else this.#batches--;
     if (!outcomes.length) this.#pausedUntil = now() + BATCH_PAUSE;
-    (served ? calls : calls.concat(this.#queue.splice(0).flat())).forEach((call, index) => {
-      call.forgetSignal?.();
-      call.resolve(outcomes[index]);
-    });
-    setImmediate(() => this.#flush()); // By then, these callers have made their next calls.
+    conclude(served ? calls : calls.concat(this.#queue.splice(0).flat()), outcomes);
+    if (!burst) setImmediate(() => this.#flush()); // By then, these callers have made their next calls.
   }
 }

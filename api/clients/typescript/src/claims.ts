@@ -9,6 +9,7 @@ const TURN_WAIT = 1000;
 const ROUND_WAIT = 5000;
 const SKIP_TIME = 50; // While other queues have tasks, an empty one is skipped for this time multiplied by the number of queues.
 const FALLBACK_PERIOD = 60_000;
+export const REPORT_WAIT = 20; // How long the claim of a report waits for tasks.
 
 /** One claim waits at all queues. If a proxy does not forward that claim, the queues take turns. */
 export class Claims {
@@ -17,6 +18,7 @@ export class Claims {
   #turn = -1;
   readonly #skipUntil = new Map<number, number>();
   #emptyTurns = 0;
+  #busyUntil = -Infinity;
 
   constructor(private readonly queues: string[], private readonly args: Fields) {}
 
@@ -36,6 +38,16 @@ export class Claims {
   withReport(max: number): Fields | undefined {
     if (this.queues.length === 1) return { ...this.args, max };
     return this.#supported ? { ...this.args, max, queues: this.queues } : undefined;
+  }
+
+  /** Takes the outcome of a claim that waits. */
+  waited(sent: number, found: boolean): void {
+    this.#busyUntil = found && now() - sent < REPORT_WAIT ? now() + REPORT_WAIT : -Infinity;
+  }
+
+  /** Whether tasks keep arriving. Otherwise a report does not wait, because a wait that times out costs a log entry. */
+  get reportsWait(): boolean {
+    return this.queues.length === 1 && now() < this.#busyUntil;
   }
 
   gotTasks(operation: string): void {

@@ -227,13 +227,12 @@ export class Nodes {
     const limit = this.#limitOf(options);
     const lanes = (this.#lanes[request.method === "GET" ? "read" : request.lane] ??= []);
     const lane = (lanes[Math.clz32(limit)] ??= new BatchLane((items, shortest) => this.#sendBatch(items, shortest)));
-    const item = lane.busy && request.batchItem();
-    if (!item) {
+    const item = lane.accepts(request) && request.batchItem();
+    const batched = item && (await lane.attempt(item, limit, options.signal));
+    if (!batched) {
       lane.direct++;
       return this.#sendSingly<T>(request, options, start).finally(() => lane.direct--);
     }
-    const batched = await lane.attempt(item, limit, options.signal);
-    if (!batched) return this.#sendSingly(request, options, start);
     const { part, attempt: { sent } } = batched;
     if ("status" in part && part.status < 300) return { value: (part.body ?? null) as T, sent };
     return this.#afterBatch(request, options, start, batched);
@@ -297,7 +296,9 @@ export class Nodes {
     request.encode(request.wait); // The caller may modify its arguments while the request is queued.
     if (!this.config.inherited) this.#resolve(ADDRESS_AGE);
     if (this.#lookups && request.lane === "ordinary") await this.#lookups;
-    if (request.wait || request.lane === "renewal") return this.#repeat(request, options, start + patience);
+    if (request.wait || request.waitsBriefly || request.lane === "renewal") {
+      return this.#repeat(request, options, start + patience);
+    }
     const pool = this.#pools[request.lane];
     const giveUp = () => Math.max(start, this.#progressAt) + patience;
     if (!pool.tryEnter() && !(await pool.enter(giveUp, signal))) {

@@ -159,14 +159,17 @@ export class Request {
   wait: number;
   /** It is the long poll of an idle worker, which has no deadline. */
   idleClaim = false;
+  /** It needs no pool, because a worker has only one such wait, and releases must not queue behind it. */
+  waitsBriefly = false;
   /** How often it has been sent. */
   sendings = 0;
   /** The batch in which the request was interrupted. */
   abandonedBatch: Promise<void> | undefined;
+  /** It is an enqueue that may share an operation with others. */
+  readonly mayGroup: boolean;
   readonly #row: Operation;
   readonly #args: Fields;
   readonly #fence: string | undefined;
-  readonly #mayGroup: boolean;
   /** Two calls that share a caller's key would keep replacing each other. */
   readonly #numbered: boolean;
   #encoded: { wait: number; message: Message } | undefined;
@@ -190,7 +193,7 @@ export class Request {
     if (key !== undefined && key !== null) header("idempotencyKey", key);
     this.#fence = fence === undefined ? undefined : header("fence", fence);
     this.#numbered = !key && !!this.key;
-    this.#mayGroup = operation === "queue.enqueue" && !key && !fence && !this.#args.after;
+    this.mayGroup = operation === "queue.enqueue" && !key && !fence && !this.#args.after;
   }
 
   get mayHaveRun(): boolean {
@@ -206,12 +209,13 @@ export class Request {
 
   /** Returns the request as an element of a batch, or nothing if it must be sent singly. */
   batchItem(): BatchItem | undefined {
-    const queue = this.#mayGroup && typeof this.#args.queue === "string" ? this.#args.queue : "";
+    const queue = this.mayGroup && typeof this.#args.queue === "string" ? this.#args.queue : "";
     const fields: Fields = queue ? {} : { op: this.operation, idempotency_key: this.key, fence: this.#fence };
     for (const name of Object.keys(this.#args)) {
       const value = this.#args[name];
       if (value === undefined || (queue && name === "queue")) continue;
       if (name === "op" || name === "idempotency_key" || name === "fence") return undefined;
+      if (typeof value === "string" && value.length > BATCH_ITEM_LENGTH) return undefined;
       // The caller may modify an object before a retry needs it.
       if (typeof value === "object" && this.encode(0).body.length > BATCH_ITEM_LENGTH) return undefined;
       fields[name] = convert(value, this.#row.conversions?.[name], name);
@@ -230,6 +234,16 @@ export class Request {
     this.key = key;
   }
 
+  /**
+   * Lets the claim of a report wait. The request keeps the time limits and the failover of an ordinary call.
+   * A node may have no room for a wait, so a retry omits it unless an earlier attempt may have used the key.
+   */
+  waitBriefly(wait: number | undefined): void {
+    this.#args.claim = { ...(this.#args.claim as Fields), wait };
+    this.waitsBriefly = wait !== undefined;
+    this.#encoded = undefined;
+  }
+
   /** A retry sends the same bytes, even if the caller has modified a payload in the meantime. */
   encode(wait: number): Message {
     if (!this.#encoded || (this.canShortenWait && this.#encoded.wait !== wait)) {
@@ -240,6 +254,7 @@ export class Request {
 
   /** Returns the message of the next attempt. Its number lets it replace an earlier attempt that is still waiting. */
   nextAttempt(wait: number): Message {
+    if (this.waitsBriefly && this.sendings && !this.doubtfulWaits.size) this.waitBriefly(undefined);
     const message = this.encode(wait);
     if (!this.#numbered || ++this.sendings === 1) return message;
     return { ...message, headers: `${message.headers}Coord-Attempt: ${this.sendings}\r\n` };

@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { setImmediate } from "node:timers";
 import { recover } from "./acquire.js";
 import type { OnHung, Task, WorkOptions } from "./api.js";
-import { Claims } from "./claims.js";
+import { Claims, REPORT_WAIT } from "./claims.js";
 import { messageOf } from "./config.js";
 import { CLAIM_WAIT } from "./crowd.js";
 import { Permanent, Refused, Release, Retry, Unavailable, Unknown } from "./errors.js";
@@ -108,6 +108,7 @@ class Worker<Payload> {
   /** Those running tasks whose handlers have neither returned nor been abandoned. */
   readonly #handling = new Set<Tenure>();
   readonly #reports: Report[] = [];
+  /** The one claim that waits. It may belong to a report. */
   #poll: Promise<void> | undefined;
   /** The slots for which claims are in flight. */
   #reserved = 0;
@@ -133,28 +134,34 @@ class Worker<Payload> {
     });
     this.#finished = true;
     this.#wake();
-    await Promise.all([dispatcher, this.#poll, ...releases]);
+    await Promise.all([dispatcher, ...releases]);
   }
 
   #freeSlots(): number {
     return this.setup.stopping.aborted ? 0 : Math.min(this.setup.concurrency - this.#running.size - this.#reserved, BATCH_ITEMS);
   }
 
-  /** Reports results together with a claim that does not wait. A claim that waits runs concurrently with the reports. */
+  /** A report carries a claim. Only one claim waits at a time, and reports do not queue behind it. */
   async #dispatch(): Promise<void> {
-    while (this.#reports.length || !this.#finished) {
-      if (this.#reports.length) {
-        await new Promise(setImmediate); // Handlers that end in the same event-loop iteration share one request.
-        await this.#report();
-      } else if (!this.#poll && this.#freeSlots()) {
-        this.#poll = this.#waitForTasks().finally(() => {
-          this.#poll = undefined;
-          this.#wake();
-        });
-      } else {
+    const mayPoll = () => !this.#poll && this.#freeSlots() > 0;
+    while (this.#reports.length || this.#poll || !this.#finished) {
+      if (!this.#reports.length && !mayPoll()) {
         await new Promise<void>((resolve) => (this.#wake = resolve));
+        continue;
       }
+      await new Promise(setImmediate); // Handlers that end in the same event-loop iteration share one request.
+      const [oldest] = this.#reports;
+      if (oldest && !oldest.alone && mayPoll() && this.setup.claims.reportsWait) this.#startPoll(this.#report(true));
+      else if (oldest) await this.#report(false);
+      else if (mayPoll()) this.#startPoll(this.#waitForTasks());
     }
+  }
+
+  #startPoll(request: Promise<void>): void {
+    this.#poll = request.finally(() => {
+      this.#poll = undefined;
+      this.#wake();
+    });
   }
 
   async #waitForTasks(): Promise<void> {
@@ -162,7 +169,7 @@ class Worker<Payload> {
     const max = this.#freeSlots();
     const [operation, args] = claims.next(max, this.keeper.nodes.crowd.claimWait(this.keeper.nodes.all.length));
     try {
-      await this.#exchange(operation, args, max, stopping);
+      await this.#exchange(operation, args, max, stopping, true);
     } catch (error) {
       if (error !== stopping.reason && !claims.fallBack(operation, error)) await this.#handleFailure(error);
     }
@@ -186,7 +193,7 @@ class Worker<Payload> {
     return batch;
   }
 
-  async #report(): Promise<void> {
+  async #report(waits: boolean): Promise<void> {
     const batch = this.#takeReports();
     const queue = batch[0]?.tenure.args.queue;
     const pin = batch[0]?.tenure.pin;
@@ -195,7 +202,8 @@ class Worker<Payload> {
     for (const { field, item } of batch) (args[field] ??= []).push(item);
     try {
       const claim = max ? this.setup.claims.withReport(max) : undefined;
-      await this.#exchange("queue.next", { ...args, queue, claim }, claim ? max : 0, this.setup.overdue, pin).finally(() => {
+      const fields = { ...args, queue, claim };
+      await this.#exchange("queue.next", fields, claim ? max : 0, this.setup.overdue, waits, pin).finally(() => {
         for (const { cover } of batch) cover?.end();
       });
     } catch (error) {
@@ -231,14 +239,18 @@ class Worker<Payload> {
   }
 
   /** Sends a request that may claim tasks, and starts their handlers. */
-  async #exchange(operation: string, args: Fields, reserved: number, signal: AbortSignal, pin = new Pin()): Promise<void> {
+  async #exchange(
+    operation: string, args: Fields, reserved: number, signal: AbortSignal, waits: boolean, pin = new Pin(),
+  ): Promise<void> {
     const { claims, maxStall, stopping } = this.setup;
     const request = new Request(operation, args, { lane: "ending", pin });
     request.idleClaim = request.wait >= CLAIM_WAIT;
+    if (waits && args.claim) request.waitBriefly(REPORT_WAIT);
+    const start = now();
     let unused: string | null | undefined; // The lease of tasks that were not started. It is undefined without a response.
+    let found = false;
     this.#reserved += reserved;
     try {
-      const start = now();
       const { value, sent } = await this.keeper.nodes.send<Claimed | null>(request, { signal });
       unused = value?.lease ?? null;
       for (const { id, code } of value?.finished ?? []) {
@@ -249,6 +261,7 @@ class Worker<Payload> {
       const tenures = (value?.tasks ?? []).map((task) => new Tenure("task", `${queue}/${task.id}`, options, task, sent, pin));
       const [first] = tenures;
       if (!first) return;
+      found = true;
       claims.gotTasks(operation);
       const claimed = await this.#claimTime(tenures, start, signal);
       if (claimed === undefined) return;
@@ -265,6 +278,7 @@ class Worker<Payload> {
       unused ??= null;
     } finally {
       this.#reserved -= reserved;
+      if (waits) claims.waited(start, found);
       if (unused || (unused === undefined && reserved && request.mayHaveRun)) {
         this.keeper.later(() => this.#undoClaim(request, unused));
       }

@@ -92,7 +92,11 @@ func (c *command) burst(client *coordd.Client) (int, error) {
 		calls.Add(1)
 		go func(i int) {
 			defer calls.Done()
-			ids[i], failures[i] = client.Enqueue(c.ctx, c.Queue, i, c.options()...)
+			var payload any = i
+			if c.Payload != nil {
+				payload = c.Payload
+			}
+			ids[i], failures[i] = client.Enqueue(c.ctx, c.Queue, payload, c.options()...)
 		}(i)
 		if c.Group != "" {
 			calls.Wait()

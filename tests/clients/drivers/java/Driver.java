@@ -456,8 +456,8 @@ final class Driver {
 
     private int burst(Option... options) throws Exception {
         Set<String> ids = new HashSet<>();
-        IntStream payloads = IntStream.range(0, number("count"));
-        for (Future<String> id : payloads.mapToObj(i -> client.enqueueAsync(text("queue"), i, options)).toList()) {
+        Stream<Object> payloads = IntStream.range(0, number("count")).mapToObj(i -> has("payload") ? command.get("payload") : i);
+        for (Future<String> id : payloads.map(payload -> client.enqueueAsync(text("queue"), payload, options)).toList()) {
             ids.add(id.get());
         }
         return ids.size();

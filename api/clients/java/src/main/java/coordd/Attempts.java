@@ -74,7 +74,7 @@ final class Attempts {
 
     private Outcome attemptInLane() {
         Lane lane = transport.lane(request, limit);
-        if (lane.enterDirectly()) {
+        if (lane.enterDirectly(request)) {
             directLane = lane;
             return attemptInPool();
         }
@@ -98,6 +98,9 @@ final class Attempts {
             exchange = result.exchange();
             sent = exchange.sent;
             return noteDoubt(result.outcome(), 0);
+        }
+        if (request.waitsBriefly()) { // A worker has only one such wait, and releases must not queue behind it.
+            return attempt(false);
         }
         Gate withoutWait = request.priority == Request.Priority.FINISHING ? transport.finishing : transport.ordinary;
         Gate pool = wait > 0 ? transport.startingWaits : withoutWait;

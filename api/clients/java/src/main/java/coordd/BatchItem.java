@@ -8,7 +8,7 @@ import java.util.Objects;
 final class BatchItem {
     final Signal done = new Signal();
     final String text;
-    /** The queue of an enqueue that may join a {@link CallGroup}, or null. */
+    /** See {@link #groupQueue}. */
     final String queue;
     /** The other arguments, as a JSON object. */
     final String fields;
@@ -24,9 +24,7 @@ final class BatchItem {
         this.limit = limit;
         key = request.key;
         pin = request.pin;
-        boolean mayJoin = request.route.name().equals("queue.enqueue") && !request.callersKey && request.fence == null
-                && !request.arguments.containsKey("after");
-        queue = mayJoin && request.arguments.get("queue") instanceof String name ? name : null;
+        queue = groupQueue(request);
         Map<String, Object> head = new LinkedHashMap<>();
         head.put("op", request.route.name());
         head.put("idempotency_key", key);
@@ -39,6 +37,13 @@ final class BatchItem {
         fields = new Json(rest).toString();
         String start = new Json(head).toString();
         text = rest.isEmpty() ? start : start.substring(0, start.length() - 1) + "," + fields.substring(1);
+    }
+
+    /** Returns the queue of an enqueue that may join a {@link CallGroup}, or null. */
+    static String groupQueue(Request request) {
+        boolean mayJoin = request.route.name().equals("queue.enqueue") && !request.callersKey && request.fence == null
+                && !request.arguments.containsKey("after");
+        return mayJoin && request.arguments.get("queue") instanceof String name ? name : null;
     }
 
     static boolean canExpress(Request request) {

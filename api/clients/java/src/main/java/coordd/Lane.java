@@ -24,6 +24,9 @@ final class Lane {
     private static final long PAUSE = 10 * Clock.SECOND;
     /** How long enqueues are not combined after a node has rejected a group. */
     private static final long GROUP_PAUSE = 60 * Clock.SECOND;
+    /** Enqueues that start this close together begin a burst. Half of this pause ends it. */
+    private static final long BURST_GAP = Clock.MILLISECOND / 5;
+    private static final long BURST_LIMIT = Clock.MILLISECOND;
     private static final Route ROUTE = new Route("batch", "POST", "/v1/batch", false, "requests", false, 0);
     private static final Set<String> BATCHES_ALREADY =
             Set.of("queue.claim", ClaimPlan.CLAIM_ANY, "queue.next", "queue.enqueue_many", "batch");
@@ -34,6 +37,9 @@ final class Lane {
     private int batches;
     private long pausedUntil;
     private volatile long ungroupedUntil;
+    private volatile long lastEnqueue;
+    /** The latest batch with enqueues had many, so the next enqueue probably has company too. */
+    private volatile boolean bursty;
 
     Lane(Transport transport) {
         this.transport = transport;
@@ -47,9 +53,18 @@ final class Lane {
                 && !request.doubtful() && !BATCHES_ALREADY.contains(route.name());
     }
 
-    /** Returns whether the call should be sent singly. The caller must then call {@link #leaveDirectly}. */
-    synchronized boolean enterDirectly() {
-        boolean entered = batches == 0 && direct < DIRECT_CALLS || Clock.now() < pausedUntil;
+    /**
+     * Returns whether the call should be sent singly. The caller must then call {@link #leaveDirectly}.
+     * The enqueues of a burst skip the single requests, because their group is one log entry and wakes a worker only once.
+     */
+    synchronized boolean enterDirectly(Request request) {
+        long at = Clock.now();
+        boolean inBurst = false;
+        if (BatchItem.groupQueue(request) != null) {
+            inBurst = bursty || direct > 0 && at - lastEnqueue < BURST_GAP;
+            lastEnqueue = at;
+        }
+        boolean entered = batches == 0 && direct < DIRECT_CALLS && !inBurst || at < pausedUntil;
         direct += entered ? 1 : 0;
         return entered;
     }
@@ -62,6 +77,7 @@ final class Lane {
     BatchItem attempt(Signal stop, Request request, long limit) {
         BatchItem item = BatchItem.canExpress(request) ? new BatchItem(request, limit) : null;
         if (item == null || item.text.length() > ITEM_CHARS) {
+            bursty = false; // Large enqueues would otherwise keep being encoded twice.
             return null;
         }
         add(item);
@@ -79,7 +95,8 @@ final class Lane {
 
     private synchronized void add(BatchItem item) {
         if (batches == 0 || batches < CONCURRENT_BATCHES && (queue.size() + 1) % BATCH_CALLS == 0) {
-            transport.threads.execute(this::sendAll);
+            boolean burst = item.queue != null && batches == 0 && direct < DIRECT_CALLS;
+            transport.threads.execute(() -> sendAll(burst));
             batches++;
         }
         queue.add(item);
@@ -95,12 +112,39 @@ final class Lane {
         for (int size = 0; !queue.isEmpty() && items.size() < BATCH_CALLS && size < BATCH_CHARS; items.add(queue.remove())) {
             size += queue.element().text.length();
         }
-        batches -= items.isEmpty() ? 1 : 0;
+        if (items.isEmpty()) {
+            batches--;
+        } else if (items.get(0).queue != null) {
+            bursty = items.size() >= DIRECT_CALLS;
+        }
         return CallGroup.form(items, Clock.now() >= ungroupedUntil);
     }
 
-    private void sendAll() {
-        for (List<CallGroup> groups = take(); !groups.isEmpty(); groups = take()) {
+    /** Lets other threads run for as long as their enqueues keep arriving. */
+    private void gather() {
+        long end = Clock.now() + BURST_LIMIT;
+        do {
+            Thread.yield();
+        } while (Clock.now() < Math.min(lastEnqueue + BURST_GAP / 2, end));
+    }
+
+    /** Counts the caller's batch as a single request, so that later calls do not queue behind it. It fails if some already do. */
+    private synchronized boolean detach() {
+        if (!queue.isEmpty()) {
+            return false;
+        }
+        batches--;
+        direct++;
+        return true;
+    }
+
+    private void sendAll(boolean beginsWithBurst) {
+        boolean burst = beginsWithBurst;
+        if (burst) {
+            gather();
+        }
+        for (List<CallGroup> groups = take(); !groups.isEmpty(); groups = burst ? List.of() : take()) {
+            burst = burst && detach();
             List<BatchItem> items = new ArrayList<>();
             groups.forEach(group -> items.addAll(group.items()));
             if (!send(groups, items)) {
@@ -108,6 +152,9 @@ final class Lane {
                     items.addAll(queue);
                     queue.clear();
                 }
+            }
+            if (burst) {
+                leaveDirectly();
             }
             items.forEach(item -> item.done.fire());
         }

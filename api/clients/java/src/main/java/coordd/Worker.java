@@ -46,6 +46,8 @@ final class Worker {
     private final Signal stopping;
     /** It fires when a stopping worker gives up its reports and releases. */
     private final Signal abandoned;
+    private final ReportPace pace = new ReportPace();
+    /** A claim is waiting. If it belongs to a report, that does not count in {@link #reporting}. */
     private boolean polling;
     /** The slots for which a claim is in flight. */
     private int reserved;
@@ -100,8 +102,9 @@ final class Worker {
 
     private void serveWhile(BooleanSupplier condition, long limit) throws InterruptedException {
         long end = Clock.now() + limit;
-        for (dispatch(); condition.getAsBoolean() && Clock.now() < end; dispatch()) {
-            for (Runnable event = events.poll(end - Clock.now(), TimeUnit.NANOSECONDS); event != null; event = events.poll()) {
+        for (long pause = dispatch(); condition.getAsBoolean() && Clock.now() < end; pause = dispatch()) {
+            pause = Math.min(pause, end - Clock.now());
+            for (Runnable event = events.poll(pause, TimeUnit.NANOSECONDS); event != null; event = events.poll()) {
                 event.run();
             }
         }
@@ -117,26 +120,40 @@ final class Worker {
         });
     }
 
-    /** A report carries a claim that does not wait, and a claim that waits runs concurrently. */
-    private void dispatch() {
+    /** A report carries a claim, and only one claim waits at a time. Returns how soon this must be called again. */
+    private long dispatch() {
+        long left = pace.gatherTime(running.size());
+        if (left > 0 && !stopping.fired()) {
+            return left;
+        }
         reports.forEach((queue, pending) -> {
-            if (!pending.isEmpty() && reporting.add(queue)) {
+            if (!pending.isEmpty() && !reporting.contains(queue)) {
                 report(queue, pending);
             }
         });
         int slots = freeSlots();
         if (slots > 0 && !polling && (reporting.isEmpty() || !claims.withReports())) {
-            polling = true;
             Crowd crowd = keeper.transport.crowd;
             Request claim = claims.next(options.with("max", slots), crowd.claimWait(keeper.transport.nodes().size()));
             claim.idleClaim = claim.wait >= Crowd.CLAIM_WAIT;
-            exchange(stopping, claim, slots, delivery -> {
-                polling = false;
+            awaitTasks(stopping, claim, slots, delivery -> {
                 if (!crowd.excusesClaim(claim.wait, delivery.error)) {
                     stopIfRejected(claims.observe(delivery));
                 }
             });
         }
+        return Clock.NEVER;
+    }
+
+    /** {@link #exchange} for the one claim that waits. */
+    private void awaitTasks(Signal stop, Request request, int slots, Consumer<Delivery> done) {
+        long sent = Clock.now();
+        polling = true;
+        exchange(stop, request, slots, delivery -> {
+            polling = false;
+            pace.waited(sent, !delivery.tasks.isEmpty());
+            done.accept(delivery);
+        });
     }
 
     private int freeSlots() {
@@ -163,14 +180,25 @@ final class Worker {
         if (slots > 0) {
             arguments.put("claim", claims.fromAll(options.with("max", slots)));
         }
-        exchange(abandoned, Request.of("queue.next", arguments).pinned(batch.get(0).tenure.pin), slots, delivery -> {
+        Request request = Request.of("queue.next", arguments).pinned(batch.get(0).tenure.pin);
+        if (slots > 0 && !polling && pending.isEmpty() && claims.queues.size() == 1 && pace.expectsTasks()) {
+            request.waitBriefly(ReportPace.WAIT);
+            awaitTasks(abandoned, request, slots, delivery -> reported(queue, batch, delivery.error));
+            return;
+        }
+        reporting.add(queue);
+        exchange(abandoned, request, slots, delivery -> {
             reporting.remove(queue);
-            if (delivery.error != null && delivery.error.hasCode(Pin.OTHER_CLUSTER)) {
-                Log.warn("the results of tasks of " + queue + " were discarded", delivery.error);
-            } else if (delivery.error != null) {
-                batch.forEach(report -> reportAgain(report, delivery.error));
-            }
+            reported(queue, batch, delivery.error);
         });
+    }
+
+    private void reported(Object queue, List<Report> batch, CoorddException failure) {
+        if (failure != null && failure.hasCode(Pin.OTHER_CLUSTER)) {
+            Log.warn("the results of tasks of " + queue + " were discarded", failure);
+        } else if (failure != null) {
+            batch.forEach(report -> reportAgain(report, failure));
+        }
     }
 
     /** A report that the node rejects affects only its own task, and a rejected claim affects no report. */
@@ -215,7 +243,9 @@ final class Worker {
         }, () -> {
             reserved -= slots;
             if (!delivery.tasks.isEmpty() && !stopping.fired()) {
+                int others = running.size();
                 delivery.tasks.forEach(this::start);
+                pace.started(others);
             } else if (!delivery.lease.isEmpty() || slots > 0 && delivery.error != null && request.doubtful()) {
                 undo(delivery);
             }
