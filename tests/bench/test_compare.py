@@ -3,6 +3,8 @@
 import os
 import re
 import shutil
+import subprocess
+import sys
 import threading
 import time
 
@@ -13,7 +15,7 @@ from tests.bench.fleet import compare as fleet
 from tests.bench.fleet.run import Cost
 from tests.bench.secured import run as secured
 from tests.bench.secured import tasks
-from tests.bench.secured.rounds import Result
+from tests.bench.secured.rounds import Result, family_cpu_s
 
 
 @pytest.fixture
@@ -40,9 +42,12 @@ def test_the_secured_results_are_the_headline(page, tmp_path):
 
 
 def test_the_secured_tasks_reach_their_own_table(page):
-    tasks.publish(tasks.table({"Go": {"coordd": Result(777_000, 1, 2), "Redis": Result(888_000, 3, 4)}}))
+    rounds = dict.fromkeys(tasks.ROWS, [Result(rate, 1, 2, 3, 4) for rate in (600, 700, 800)])
+    rounds["Asynq, Go"] = [Result(rate, 1, 2) for rate in (100, 700, 400)]
+    tasks.publish(tasks.tables(dict.fromkeys(tasks.LOADS, rounds)))
     secured.publish("Measured here.", {row: dict.fromkeys(secured.COLUMNS, Result(1, 1, 1)) for row in secured.ROWS})
-    assert "| Go | 777,000 | 888,000 | 1 + 2 | 3 + 4 |" in page.read_text()
+    assert "| coordd, Go | 700 | 700 | 700 | 1 + 2 | 3 | 4 |" in page.read_text()
+    assert "| Go, against Asynq | 2.00 (1.00 to 6.00) |" in page.read_text()
 
 
 @pytest.mark.parametrize("restart", [False, True])
@@ -68,3 +73,13 @@ def test_cpu_time_includes_threads_that_have_ended():
     thread.start()
     thread.join()
     assert servers.cpu_s([os.getpid()]) - before >= 0.05
+
+
+def test_a_drivers_cpu_time_includes_its_running_and_ended_children() -> None:
+    work = "import time\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\ninput()"
+    before = family_cpu_s(os.getpid()) - time.process_time()
+    with subprocess.Popen([sys.executable, "-c", work], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
+        assert child.stdout and child.stdout.readline()
+        running = family_cpu_s(os.getpid()) - time.process_time()
+        child.communicate(b"\n")
+    assert min(running, family_cpu_s(os.getpid()) - time.process_time()) - before > 0.05

@@ -257,7 +257,7 @@ class Nats(Processes):
 def versions(*systems):
     commands = {"etcd": ["etcd", "--version"], "beanstalkd": ["beanstalkd", "-v"], "Redis": ["redis-server", "-v"]}
     pinned = {"ZooKeeper": "zookeeper:zookeeper:", "Curator": "curator-recipes:", "NATS": "nats-server/v2 ",
-              "go-redis": "go-redis/v9 "}
+              "go-redis": "go-redis/v9 ", "Asynq": "hibiken/asynq "}
     pins = " ".join(jars.ARTIFACTS["newest-zookeeper"]) + (programs.MODULE / "go.mod").read_text()
 
     def text(system):

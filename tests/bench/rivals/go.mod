@@ -3,9 +3,15 @@ module rivals
 go 1.26.0
 
 require (
+	github.com/hibiken/asynq v0.26.0
 	github.com/nats-io/nats-server/v2 v2.15.3
 	github.com/redis/go-redis/v9 v9.24.0
 	go.etcd.io/etcd/server/v3 v3.7.5
+)
+
+require (
+	github.com/robfig/cron/v3 v3.0.1 // indirect
+	github.com/spf13/cast v1.10.0 // indirect
 )
 
 require (

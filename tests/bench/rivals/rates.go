@@ -1,6 +1,6 @@
 //go:build rates
 
-// Rates drives coordd, etcd or Redis with its Go library. ../secured/README.md describes the arguments and the input.
+// Rates drives coordd or etcd with its Go library. ../secured/README.md describes the arguments and the input.
 package main
 
 import (
@@ -17,15 +17,12 @@ import (
 
 	"coordd"
 
-	"github.com/redis/go-redis/v9"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
 // A client maps each kind of work to the function that does it once for a name.
 type client map[string]func(name string)
-
-const queue, workerConcurrency = "bench-go", 16
 
 var ctx, value = context.Background(), strings.Repeat("0123456789", 10)
 
@@ -38,16 +35,6 @@ func must[T any](result T, err error) T {
 
 func openCoordd(address, ca, secret string) client {
 	c := must(coordd.New(coordd.Config{URLs: []string{"https://" + address}, CA: ca, Token: secret}))
-	handled := make(chan struct{}, workerConcurrency)
-	handle := func(context.Context, *coordd.Task[string]) (any, error) {
-		handled <- struct{}{}
-		return nil, nil
-	}
-	startWorker := sync.OnceFunc(func() {
-		go func() {
-			must(0, coordd.Work(ctx, c, queue, coordd.WorkOptions{Concurrency: workerConcurrency}, handle))
-		}()
-	})
 	return client{
 		"lock": func(name string) {
 			must(0, c.WithLock(ctx, name, coordd.LockOptions{}, func(context.Context, *coordd.Grant) error { return nil }))
@@ -59,11 +46,6 @@ func openCoordd(address, ca, secret string) client {
 				log.Fatal("missing key: ", name)
 			}
 		},
-		"task": func(string) {
-			startWorker()
-			must(c.Enqueue(ctx, queue, value))
-			<-handled
-		},
 	}
 }
 
@@ -71,16 +53,6 @@ func trusting(ca string) *tls.Config {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(must(os.ReadFile(ca)))
 	return &tls.Config{RootCAs: roots}
-}
-
-func openRedis(address, ca, secret string) client {
-	options := &redis.Options{Addr: address, TLSConfig: trusting(ca), Username: "bench", Password: secret}
-	c := must(redis.NewClient(options).AutoPipeline())
-	return client{"task": func(name string) {
-		must(c.LPush(ctx, queue, value).Result())
-		task := must(c.LMove(ctx, queue, name, "RIGHT", "LEFT").Result())
-		must(c.LRem(ctx, name, 1, task).Result())
-	}}
 }
 
 func openEtcd(address, ca, secret string) client {
@@ -117,7 +89,7 @@ func rate(clients []client, work string, callers int, seconds float64) float64 {
 }
 
 func main() {
-	open := map[string]func(string, string, string) client{"Coordd": openCoordd, "Etcd": openEtcd, "Redis": openRedis}[os.Args[1]]
+	open := map[string]func(string, string, string) client{"Coordd": openCoordd, "Etcd": openEtcd}[os.Args[1]]
 	var clients []client
 	for {
 		var work string

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import http.client
+import itertools
 import json
 import subprocess
 
@@ -14,6 +15,7 @@ from tests.support.cluster import free_ports
 from tests.support.node import binary
 
 PASSWORD = "the-password-of-the-benchmark"
+TOKEN_NUMBERS = itertools.count()
 
 
 class Secured:
@@ -59,7 +61,7 @@ class Coordd(Secured, servers.Processes):
         return all(self.admin("PUT", "/v1/auth/policies/bench", name, rules=rules) for name in self.names)
 
     def admit(self):
-        token = self.admin("POST", "/v1/auth/tokens", name="bench", policies=["bench"])["token"]
+        token = self.admin("POST", "/v1/auth/tokens", name=f"bench-{next(TOKEN_NUMBERS)}", policies=["bench"])["token"]
         return self.ports[self.admin("GET", "/v1/cluster")["leader"]], token
 
     def has_tasks(self) -> bool:
@@ -73,15 +75,16 @@ class Redis(Secured, servers.Redis):
         certificate, key = map(str, self.certificate(name))
         return [*super().command(name), "--port", "0", "--tls-port", str(self.ports[name]), "--tls-auth-clients", "no",
                 "--tls-cert-file", certificate, "--tls-key-file", key, "--user", "default", "off",
-                "--user", "bench", "on", f">{PASSWORD}", "~bench*", "+@all", "-@admin"]
+                "--user", "bench", "on", f">{PASSWORD}", "~*", "&*", "+@all", "-@admin"]
 
     def admit(self) -> tuple[int, str]:
         return self.ports[self.leader()], PASSWORD
 
     def has_tasks(self) -> bool:
+        """Covers only the lists of the bare commands."""
         command = ["redis-cli", "-p", str(self.ports[self.leader()]), "--tls", "--cacert", self.authority.ca,
-                   "--user", "bench", "--pass", PASSWORD, "--no-auth-warning", "dbsize"]
-        return int(subprocess.check_output(command)) > 0  # Redis deletes a list when it becomes empty.
+                   "--user", "bench", "--pass", PASSWORD, "--no-auth-warning", "keys", "bench-*"]
+        return bool(subprocess.check_output(command).strip())  # Redis deletes a list when it becomes empty.
 
 
 class Etcd(Secured, servers.Etcd):

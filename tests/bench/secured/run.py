@@ -14,9 +14,11 @@ sys.path.insert(0, str(TOP))
 from tests.bench.compare import figures, servers  # noqa: E402
 from tests.bench.rivals.programs import put_on_path  # noqa: E402
 from tests.bench.secured.clusters import Coordd, Etcd, ZooKeeper  # noqa: E402
-from tests.bench.secured.rounds import Result, driven, medians, running  # noqa: E402
+from tests.bench.secured.rounds import (  # noqa: E402
+    Result, describe_flushes, driven, flush_ms, median, ratio, running, take_turns)
 from tests.support import java  # noqa: E402
 
+SECONDS = 3
 # column -> (cluster, language, seconds of warm-up)
 COLUMNS = {"coordd, Go": (Coordd, "go", 14), "coordd, Java": (Coordd, "java", 28), "etcd, Go": (Etcd, "go", 14),
            "ZooKeeper, Java": (ZooKeeper, "java", servers.ZOOKEEPER_WARM_UP_S)}
@@ -34,34 +36,39 @@ ROWS = {
 }
 HEADLINE_ROWS = [row for row, (work, callers, _) in ROWS.items() if work in ("lock", "write") and callers > 1]
 HEADLINE_COLUMNS = {"coordd": "coordd, Go", "etcd": "etcd, Go", "ZooKeeper": "ZooKeeper, Java"}
+WRITE_ROWS = [row for row, (work, *_) in ROWS.items() if work == "write"]
+WRITE_COLUMNS = [column for column, (kind, *_) in COLUMNS.items() if kind is not Etcd]
 CPU_ROWS = [row for row, (work, _, clients) in ROWS.items() if work != "unsynced" and clients > 1]
 
 
-def columns_of(row):
-    return [column for column, (kind, *_) in COLUMNS.items() if kind is ZooKeeper or ROWS[row][0] != "unsynced"]
+def serves(column: str, row: str) -> bool:
+    return COLUMNS[column][0] is ZooKeeper or ROWS[row][0] != "unsynced"
 
 
-def programs():
+def programs(with_etcd):
     classes = java.cached("bench", [HERE / "Rates.java"], java.library(), *java.CURATOR)
-    return {"go": [put_on_path() / "rates"],
+    return {"go": [put_on_path("*" if with_etcd else "rates") / "rates"],
             "java": ["java", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
                      *java.class_path(classes, java.library(), servers.zookeeper_jars()), "Rates"]}
 
 
-def measure(build, seconds):
-    """Returns {row: {column: its medians}}."""
-    commands, drivers, results = programs(), {}, {}
+def measure(build, seconds, rows, columns):
+    """Returns {row: {column: its rounds}}, and the flush times. Rounds that are shorter than usual also shorten the warm-up."""
+    commands, drivers, results, flushes = programs(any(COLUMNS[column][0] is Etcd for column in columns)), {}, {}, []
     order = random.Random(1)
     with contextlib.ExitStack() as stack:
-        for column, (kind, language, warm_up) in COLUMNS.items():
+        for column in columns:
+            kind, language, warm_up = COLUMNS[column]
             cluster = stack.enter_context(running(kind, build))
             drivers[column] = stack.enter_context(driven(cluster, commands[language]))
-            rows = [row for row in ROWS if column in columns_of(row)]
-            for row in rows * 2:
-                drivers[column](ROWS[row], warm_up / len(rows) / 2)
-        for row in ROWS:
-            results[row] = medians({column: drivers[column] for column in columns_of(row)}, ROWS[row], seconds, order)
-    return results
+            served = [row for row in rows if serves(column, row)]
+            for row in served * 2:
+                drivers[column](ROWS[row], warm_up * min(seconds / SECONDS, 1) / len(served) / 2)
+        for row in rows:
+            flushes.append(flush_ms(build))
+            turns = {column: drivers[column] for column in columns if serves(column, row)}
+            results[row] = take_turns(turns, ROWS[row], seconds, order)
+    return results, flushes
 
 
 def table(results, rows, columns):
@@ -70,9 +77,15 @@ def table(results, rows, columns):
                                   for column in columns.values())] for row in rows])
 
 
-def cpu_table(results: dict[str, dict[str, Result]]) -> str:
-    return figures.table(["CPU µs of the client + the nodes", *COLUMNS],
-                         [[row, *(results[row][column].cpu() for column in COLUMNS)] for row in CPU_ROWS])
+def cpu_table(results: dict[str, dict[str, Result]], rows: list[str], columns: list[str]) -> str:
+    return figures.table(["CPU µs of the client + the nodes", *columns],
+                         [[row, *(results[row][column].cpu() for column in columns)] for row in rows])
+
+
+def ratio_table(rounds: dict[str, dict[str, list[Result]]]) -> str:
+    *own, rival = WRITE_COLUMNS
+    return figures.table(["As a multiple of ZooKeeper", *own],
+                         [[row, *(ratio(rounds[row][column], rounds[row][rival]) for column in own)] for row in WRITE_ROWS])
 
 
 def publish(text, results):
@@ -87,15 +100,19 @@ def publish(text, results):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", type=Path, default=TOP / "build")
-    parser.add_argument("--seconds", type=float, default=3, help="the duration of a round")
+    parser.add_argument("--seconds", type=float, default=SECONDS, help="the duration of a round")
     parser.add_argument("--print-only", action="store_true", help="leave the pages unchanged")
+    parser.add_argument("--writes", action="store_true", help="measure only the writes, without etcd, and only print them")
     options = parser.parse_args()
     os.environ["TEST_COORDD"] = str(options.build.resolve() / "coordd")
-    results = measure(options.build.resolve(), options.seconds)
-    where = figures.where(figures.commit(), *servers.versions("etcd", "ZooKeeper", "Curator"))
-    text = f"{table(results, ROWS, {column: column for column in COLUMNS})}\n{cpu_table(results)}\n{where}\n"
+    rows, cpu_rows, columns = (WRITE_ROWS, WRITE_ROWS, WRITE_COLUMNS) if options.writes else (list(ROWS), CPU_ROWS, list(COLUMNS))
+    rounds, flushes = measure(options.build.resolve(), options.seconds, rows, columns)
+    results = {row: {column: median(each) for column, each in rounds[row].items()} for row in rows}
+    where = figures.where(figures.commit(), *servers.versions(*([] if options.writes else ["etcd"]), "ZooKeeper", "Curator"))
+    text = "\n".join([table(results, rows, {column: column for column in columns}), ratio_table(rounds),
+                      cpu_table(results, cpu_rows, columns), where, describe_flushes(flushes), ""])
     print(text)
-    if not options.print_only:
+    if not (options.print_only or options.writes):
         publish(text, results)
 
 
