@@ -24,7 +24,7 @@ COMPLETE = {"do": "complete"}
 
 
 def test_a_burst_takes_few_log_entries_through_an_idle_worker(everyone: Everyone, tmp_path: Path) -> None:
-    """A busy machine spreads the calls of threads over time, so their producer and their worker may succeed in different bursts."""
+    """A busy machine spreads the calls of threads over time, so their producer and worker may succeed in different bursts."""
     @everyone
     def _(t: Case) -> None:
         def index_when_idle() -> int:

@@ -43,5 +43,5 @@ func (p *reportPace) waited(sent time.Duration, found bool) {
 	}
 }
 
-// expectsTasks reports whether tasks keep arriving. Otherwise a report does not wait, because a wait that times out costs an entry.
+// expectsTasks reports whether tasks keep arriving. Otherwise no report waits, because a wait that times out costs an entry.
 func (p *reportPace) expectsTasks() bool { return now() < p.busyUntil }

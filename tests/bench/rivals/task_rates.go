@@ -1,6 +1,7 @@
 //go:build task_rates
 
-// Task_rates processes tasks with coordd, its pipe, Asynq or bare Redis. ../secured/README.md describes the arguments and the input.
+// Task_rates processes tasks with coordd, its pipe, Asynq or bare Redis.
+// ../secured/README.md describes the arguments and the input.
 package main
 
 import (
