@@ -147,7 +147,7 @@ changed() {
 }
 
 # The campaign runs these slow tests under ASan.
-slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget|lock_random|election_random|queue_view|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
+slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life|tasks)|unit\.test_(budget|lock_random|election_random|queue_view|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
 
 # TSan runs the files that exercise the threads most. The campaign runs the others.
 threaded='^(api\.(client_limits|connections|fake_node|limits|lock_hold|waiting|watch)|process\.(life|offline|reload|tls))$'

@@ -1,4 +1,4 @@
-add_tier_test(deploy.release full nodes bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh full)
+add_tier_test(deploy.release campaign nodes bash ${CMAKE_CURRENT_SOURCE_DIR}/run.sh full)
 set_tests_properties(deploy.release PROPERTIES TIMEOUT 2400)
 
 # These tests need neither Docker nor root. See README.md.

@@ -81,7 +81,8 @@ def executable_jar(project: Path, profiles: str, boot: str, repositories: str) -
 
 
 @pytest.mark.parametrize(("install", "applications"), [
-    (from_a_repository_folder, [("Full", "4"), ("Full", "3.5")]),
+    (from_a_repository_folder, [("Full", "4")]),
+    pytest.param(from_a_repository_folder, [("Full", "3.5")], marks=pytest.mark.campaign),
     pytest.param(from_a_git_url, [("Bare", "4"), ("Gateway", "4")], marks=pytest.mark.campaign),
     pytest.param(from_a_git_url, [("Full,Eureka", "4"), ("Full,Eureka", "3.5"), ("Bare", "3.5"), ("Gateway", "3.5")],
                  marks=pytest.mark.campaign)])

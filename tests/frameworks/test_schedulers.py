@@ -64,7 +64,7 @@ def gocron(directory):
     return ["./main"]
 
 
-@pytest.mark.parametrize("build", [node_cron, gocron])
+@pytest.mark.parametrize("build", [node_cron, pytest.param(gocron, marks=pytest.mark.campaign)])
 def test_a_job_succeeds_once_in_its_period(tmp_path, build):
     command = build(tmp_path)
     with Node(tmp_path / "node") as node, contextlib.ExitStack() as stack:

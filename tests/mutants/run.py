@@ -19,7 +19,7 @@ from relink import Relinker  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
-CI_SEEDS = 530  # The quick and the full tier run these seeds of the simulator together.
+SEARCHED_SEEDS = 600  # The quick and the full tier and the first part of the campaign run these seeds of the simulator.
 CRASH_RUNS = 8  # The full tier runs these seeds of the crash test.
 TIMEOUT_SECONDS = 1800
 CPU_SECONDS = 60  # for each process; the simulator runs each seed in a separate one
@@ -159,7 +159,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("names", nargs="*", metavar="NAME", help="an area, AREA/NAME, or the path of a patch (default: all)")
     parser.add_argument("--build", type=Path, default=TOP / "build", help="an up-to-date Ninja build (default: build)")
     parser.add_argument("--sample", action="store_true", help="select only the bugs with `Tier: full`")
-    parser.add_argument("--seeds", type=int, default=CI_SEEDS, help=f"how many seeds a search tries (default: {CI_SEEDS})")
+    parser.add_argument("--seeds", type=int, default=SEARCHED_SEEDS, help="how many seeds a search tries (default: %(default)s)")
     parser.add_argument("--jobs", type=int, default=2, help="how many seeds a search runs concurrently (default: 2)")
     parser.add_argument("--verbose", "-v", action="store_true", help="print how each test fails")
     options = parser.parse_intermixed_args()
