@@ -14,13 +14,15 @@ import pytest
 
 from tests.clients.conftest import Case
 from tests.clients.driver import LONG, eventually, together
-from tests.clients.relay import LOSE, PASS, Request, response
+from tests.clients.relay import LOSE, PASS, Request, response, success
 from tests.support.node import Node
 
 Everyone = Callable[..., object]
 Action = str | bytes
 BURST, EVENT_LOOPS = 16, ("python-asyncio", "typescript")
 COMPLETE = {"do": "complete"}
+OVERLOADED = response(503, "overloaded", retryable=True)
+QUOTA_REACHED = response(429, "too_many_requests", retryable=True, headers=f"Coord-Node: relay\r\nRetry-After: {LONG}\r\n")
 
 
 def test_a_burst_takes_few_log_entries_through_an_idle_worker(everyone: Everyone, tmp_path: Path) -> None:
@@ -63,9 +65,8 @@ def test_a_lone_enqueue_is_sent_singly(everyone: Everyone) -> None:
             c.do("enqueue", queue=t.name, payload=1)
         assert not relay.matching("/v1/batch"), t.name
         c.do("burst", queue=t.name, count=BURST)
-        for queue in t.name, t.name + "-alone":  # With threads, the first one may still expect company.
-            c.do("enqueue", queue=queue, payload=1)
-        assert relay.matching(t.name + "-alone"), t.name
+        alone = t.name + "-alone"
+        eventually(lambda: c.do("enqueue", queue=alone, payload=1) and relay.matching(alone), f"{t.name} expects no more company")
 
 
 def test_other_calls_do_not_queue_behind_a_burst(everyone: Everyone) -> None:
@@ -113,12 +114,18 @@ class WaitingReport:
             if waits(request) and not self.key:
                 self.report, self.key = json.loads(request.body), request.headers["idempotency-key"]
             elif request.target.endswith("/next") and not self.key:
-                # Without this claim, the worker's next wait finds the task immediately, so the worker expects more.
-                fields = {name: value for name, value in json.loads(request.body).items() if name != "claim"}
+                # The worker expects more tasks if its next wait is short, so the relay has the response ready.
+                fields = json.loads(request.body)
+                claim = fields.pop("claim", None)
                 request.body = json.dumps(fields, separators=(",", ":")).encode().ljust(len(request.body))
-                self.enqueue()
+                if claim and not prepared:
+                    self.enqueue()
+                    prepared.append(success(t.api("POST", "queues/{}/claim", claim)))
+            elif request.target.endswith("/claim") and prepared:
+                return prepared.pop()
             return rule(request) if waits(request) and request.headers["idempotency-key"] == self.key else PASS
 
+        prepared: list[bytes] = []
         self.t, self.key, self.report = t, "", dict[str, Any]()
         self.relays = [t.relay(route, node) for node in t.cluster.running()]
         self.held = self.enqueue({"do": "hold"})
@@ -161,16 +168,19 @@ def test_a_waiting_report_whose_response_is_lost_keeps_its_key_and_its_tasks(eve
         waiting = WaitingReport(t, lose_a_task)
         eventually(lambda: len(waiting.attempts()) > 1, "the report is repeated")
         waiting.check_that_each_task_runs_once()
-        assert all(json.loads(each.body) == waiting.report for each in waiting.attempts()), t.name
+        assert all(json.loads(each.body)["done"] == waiting.report["done"] for each in waiting.attempts()), t.name
 
 
-@pytest.mark.parametrize("status, code", [(503, "overloaded"), (429, "too_many_requests")])
-def test_a_report_does_not_need_room_for_a_wait(everyone: Everyone, status: int, code: str) -> None:
+@pytest.mark.parametrize("first, later", [
+    (QUOTA_REACHED, QUOTA_REACHED), (OVERLOADED, OVERLOADED), (response(504, "outcome_unknown"), OVERLOADED),
+], ids=["quota", "overloaded", "overloaded after a failover"])
+def test_a_report_does_not_need_room_for_a_wait(everyone: Everyone, first: bytes, later: bytes) -> None:
     @everyone
     def _(t: Case) -> None:
-        waiting = WaitingReport(t, lambda _: response(status, code, retryable=True))
+        responses = [first]
+        waiting = WaitingReport(t, lambda _: responses.pop() if responses else later)
+        eventually(lambda: not all(map(waits, waiting.attempts())), f"{t.name} repeats its report without the wait")
         waiting.check_that_each_task_runs_once()
-        assert not all(map(waits, waiting.attempts())), t.name
 
 
 @pytest.mark.parametrize("end", ["stop", "cancel"])

@@ -6,6 +6,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { Coordd, Lost, Refused, Unavailable } from "coordd";
+import { BatchLane } from "./node_modules/coordd/dist/batch.js";
 import { Response } from "./node_modules/coordd/dist/response.js";
 
 const ttl = "10m";
@@ -145,6 +146,11 @@ describe("the TypeScript library", { concurrency: true }, () => {
       for (const [text, ...expected] of valid) assert.deepEqual(parse(text, step), expected);
       for (const text of damaged) assert.throws(() => parse(text, step), /not valid HTTP|closed before/, text);
     }
+  });
+
+  it("sends a lone enqueue before the other callbacks of its event-loop iteration", async () => {
+    const others = new Promise((resolve) => setImmediate(resolve, "too late"));
+    assert.equal(await Promise.race([new BatchLane(assert.fail).attempt({ text: "{}" }, 1000), others]), undefined);
   });
 
   it("rejects invalid arguments", async () => {

@@ -24,7 +24,7 @@ const (
 
 // accept starts to renew the tasks of a claim, and runs them.
 func (w *worker) accept(d delivery) {
-	defer w.pace.started(len(w.running))
+	defer w.pace.started(len(w.running), len(d.grants))
 	for i, g := range d.grants {
 		claim := d.tasks[i]
 		nominal, _ := time.Parse(time.RFC3339, claim.Nominal) // Null becomes the zero time.

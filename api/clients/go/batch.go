@@ -20,6 +20,7 @@ const (
 
 	burstGap   = 100 * time.Microsecond // Enqueues that start this close together begin a burst. Half of this pause ends it.
 	burstLimit = time.Millisecond
+	burstEcho  = 20 * time.Millisecond // The callers of a burst are expected back for this long.
 )
 
 var batchOperation = &operation{name: "batch", method: "POST", path: "/v1/batch", rawBody: "requests"}
@@ -34,6 +35,7 @@ type lane struct {
 	ungroupedUntil  time.Duration
 	lastEnqueue     time.Duration
 	bursty          bool // The latest batch with enqueues had many, so the next enqueue probably has company too.
+	expectedUntil   time.Duration
 }
 
 type lanes struct{ reads, writes, releases [64]lane }
@@ -153,17 +155,19 @@ func (l *lane) take() (calls []*batchedCall, groups []callGroup) {
 	if calls == nil {
 		l.batches, l.queue = l.batches-1, nil
 	} else if calls[0].queue != "" {
-		l.bursty = len(calls) >= directCalls
+		l.bursty, l.expectedUntil = len(calls) >= directCalls, now()+burstEcho
 	}
 	return calls, l.formGroups(calls)
 }
 
 // gather lets other goroutines run for as long as their enqueues keep arriving. A timer would take at least a millisecond.
+// A call that is alone in the queue is not delayed, unless a burst has only just been sent.
 func (l *lane) gather() {
 	for end, more := now()+burstLimit, true; more; {
 		runtime.Gosched()
 		l.mu.Lock()
-		more = now() < min(l.lastEnqueue+burstGap/2, end) && len(l.queue) < batchCalls
+		company := len(l.queue) > 1 || l.bursty && now() < l.expectedUntil
+		more = company && now() < min(l.lastEnqueue+burstGap/2, end) && len(l.queue) < batchCalls
 		l.mu.Unlock()
 	}
 }

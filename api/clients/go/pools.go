@@ -99,7 +99,7 @@ func (r *request) as(p priority) *request {
 func (c *Client) admit(ctx context.Context, r *request, wait time.Duration, giveUp *time.Duration) (leave func(), queued bool) {
 	pool := c.pools.ordinary
 	switch {
-	case r.priority == renewing || r.waitsBriefly: // A worker has only one such wait, and releases must not queue behind it.
+	case r.priority == renewing || r.briefWait > 0: // A worker has only one such wait, and releases must not queue behind it.
 		return func() {}, false
 	case wait > 0:
 		pool = c.pools.starting

@@ -5,6 +5,8 @@ import "time"
 const (
 	reportGather = time.Millisecond      // How long a worker waits for the handlers that it has just started.
 	reportWait   = 20 * time.Millisecond // How long the claim of a report waits for tasks.
+
+	burstTasks = 4 // Fewer tasks probably arrived independently, and the next ones must not wait for their handlers.
 )
 
 // A reportPace decides when a worker sends its reports, and whether their claims wait. Both save log entries.
@@ -16,8 +18,8 @@ type reportPace struct {
 }
 
 // started notes that a claim has added handlers to those that were running.
-func (p *reportPace) started(running int) {
-	if p.gatherTime(running); p.gatherUntil == 0 {
+func (p *reportPace) started(running, added int) {
+	if p.gatherTime(running); p.gatherUntil == 0 && added >= burstTasks {
 		p.gatherUntil, p.others = now()+reportGather, running
 	}
 }

@@ -50,9 +50,12 @@ type request struct {
 	dials          bool // The next attempt needs a new connection.
 	stream         bool
 	idleClaim      bool // It is the claim of a worker, which may wait for any time.
-	waitsBriefly   bool
 	lastFailure    string
 	err            error // An invalid request fails with this error when it is sent.
+
+	// How long the claim of a report waits. The request keeps the time limits and the failover of an ordinary call.
+	// A node may have no capacity for a wait, so only the first attempt asks for one.
+	briefWait time.Duration
 }
 
 // repeatableRequest returns a request without a key, for reads and for writes that are harmless to execute twice.
@@ -90,12 +93,6 @@ func newRequest(name string, arguments api.Args) *request {
 		r.key, r.err = newKey()
 	}
 	return r
-}
-
-// waitBriefly lets the claim of a report wait. The request keeps the time limits and the failover of an ordinary call.
-// A node may have no room for a wait, so a retry omits it unless an earlier attempt may have used the key.
-func (r *request) waitBriefly(wait time.Duration) {
-	r.arguments["claim"].(api.Args)["wait"], r.waitsBriefly = duration(wait), true
 }
 
 func (r *request) doubtful() bool { return len(r.doubtfulWaits) > 0 }
@@ -138,12 +135,12 @@ func (r *request) encode(f *flight, token string, wait time.Duration) (*message,
 	if r.err != nil {
 		return nil, r.err
 	}
-	if r.waitsBriefly && r.sendings > 0 && !r.doubtful() {
-		delete(r.arguments["claim"].(api.Args), "wait")
-	}
 	arguments := maps.Clone(r.arguments)
 	if r.canShortenWait {
 		arguments["wait"] = duration(wait)
+	} else if r.briefWait > 0 && wait > 0 {
+		claim := maps.Clone(arguments["claim"].(api.Args))
+		claim["wait"], arguments["claim"] = duration(wait), claim
 	}
 	path, err := r.takePath(arguments)
 	if err != nil {

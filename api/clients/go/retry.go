@@ -142,18 +142,25 @@ func (r *reconnects) pause(c *Client, served bool, lasted time.Duration) time.Du
 // has used the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
 func (c *Client) attempt(ctx context.Context, r *request, node *endpoint, wait, limit time.Duration, number int) verdict {
 	var earlier []time.Duration
-	if r.canShortenWait {
+	if r.canShortenWait || r.briefWait > 0 {
 		earlier = slices.DeleteFunc(slices.Clone(r.doubtfulWaits), func(each time.Duration) bool { return each == wait })
 	}
-	for asked := wait; ; asked, earlier = earlier[len(earlier)-1], earlier[:len(earlier)-1] {
+	asked := wait
+	if r.briefWait > 0 && r.sendings == 0 {
+		asked = r.briefWait
+	}
+	for ; ; asked, earlier = earlier[len(earlier)-1], earlier[:len(earlier)-1] {
 		v := c.sendOnce(ctx, r, node, asked, wait, limit)
 		if v.failed != nil && v.failed.doubtful && !slices.Contains(r.doubtfulWaits, asked) {
 			r.doubtfulWaits = append(r.doubtfulWaits, asked)
 		}
+		if v.failed != nil && r.briefWait > 0 && r.sendings == 1 {
+			v.failed.pause = 0 // The Retry-After may concern only the wait, and the tasks are no longer renewed.
+		}
 		if len(earlier) == 0 || refusal(v.err).Code != "idempotency_key_reused" {
 			return v
 		}
-		if wait == 0 { // The earlier arguments may start a new wait. The timeout closes the connection, which cancels it.
+		if wait == 0 && r.canShortenWait { // The earlier arguments may start a new wait. The timeout closes the connection, which cancels it.
 			limit = min(limit, c.replayLimit()*time.Duration(number))
 		}
 	}

@@ -240,8 +240,8 @@ func (w *worker) report(queue string) {
 		delete(w.reports, queue)
 	}
 	r := newRequest("queue.next", arguments).pinned(batch[0].grant.pin)
-	if slots > 0 && !w.polling && count == len(pending) && len(w.claims.queues) == 1 && w.pace.expectsTasks() && r.err == nil {
-		r.waitBriefly(reportWait)
+	if slots > 0 && !w.polling && count == len(pending) && len(w.claims.queues) == 1 && w.pace.expectsTasks() {
+		r.briefWait = reportWait
 		w.awaitTasks(w.finishing, r, slots, func(_ delivery, err error) { w.reported(batch, err) })
 		return
 	}

@@ -21,6 +21,7 @@ BATCH_PAUSE = 10.0  # How long calls are sent singly after a node or a proxy has
 GROUP_PAUSE = 60.0  # How long enqueues are not combined after a node has rejected a group of them.
 BURST_GAP = 0.0003  # The enqueues of threads that start this close together begin a burst. Half of this pause ends it.
 BURST_LIMIT = 0.002
+BURST_ECHO = 0.02  # The callers of a burst are expected back for this long.
 
 
 class Call:
@@ -57,7 +58,7 @@ class Lane:
         self._places = [None] * CONCURRENT_BATCHES  # Each sender holds one of them.
         self._in_flight: set[Call] = set()  # The first call of each batch.
         self._starting = False
-        self._paused_until = self.ungrouped_until = self._last_enqueue = 0.0
+        self._paused_until = self.ungrouped_until = self._last_enqueue = self._expected_until = 0.0
         self._bursty = False  # The latest batch with enqueues had many, so the next enqueue probably has company too.
 
     @property
@@ -70,8 +71,11 @@ class Lane:
         return self._bursty or bool(self._direct) and self._last_enqueue - previous < BURST_GAP
 
     def gathers(self, since: float) -> bool:
-        """Returns whether the enqueues of a burst keep arriving from other threads."""
-        return not self._full and now() < min(self._last_enqueue + BURST_GAP / 2, since + BURST_LIMIT)
+        """Returns whether the enqueues of a burst keep arriving from other threads.
+
+        A call that is alone in the queue is not delayed, unless a burst has only just been sent."""
+        company = len(self._queue) > 1 or self._bursty and now() < self._expected_until
+        return company and not self._full and now() < min(self._last_enqueue + BURST_GAP / 2, since + BURST_LIMIT)
 
     def accepts(self, call: Call, in_burst: bool) -> bool:
         """Returns False if the call must be sent singly.
@@ -147,7 +151,7 @@ class Lane:
             if calls:
                 self._in_flight.add(calls[0])
                 if calls[0].queue:
-                    self._bursty = len(calls) >= DIRECT_CALLS
+                    self._bursty, self._expected_until = len(calls) >= DIRECT_CALLS, now() + BURST_ECHO
                 return calls
             self.return_place()
             if not (self._queue and self._take_place()):  # Another thread may have added a call just now.

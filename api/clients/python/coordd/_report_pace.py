@@ -4,6 +4,7 @@ from ._time import now
 
 REPORT_GATHER = 0.002  # How long a worker waits for the handlers that it has just started. Their threads take turns.
 REPORT_WAIT = 0.02  # How long the claim of a report waits for tasks.
+BURST_TASKS = 4  # Fewer tasks probably arrived independently, and the next ones must not wait for their handlers.
 
 
 class ReportPace:
@@ -13,10 +14,10 @@ class ReportPace:
         self._slow = False  # The previous handlers took longer than REPORT_GATHER.
         self._busy_until = 0.0
 
-    def started(self, running: int) -> None:
+    def started(self, running: int, added: int) -> None:
         """Notes that a claim has added handlers to those that were running."""
         self.gather_time(running)
-        if not self._gather_until:
+        if not self._gather_until and added >= BURST_TASKS:
             self._gather_until, self._others = now() + REPORT_GATHER, running
 
     def gather_time(self, running: int) -> float:

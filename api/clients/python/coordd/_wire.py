@@ -91,7 +91,9 @@ class Request:
     attempts = 0
     fresh_from = 0.0  # When an attempt last found its connection dead.
     idle_claim = False  # It is a worker's wait for tasks, whose duration does not matter.
-    waits_briefly = False  # It needs no turn, because a worker has only one such wait, and releases must not queue behind it.
+    # How long the claim of a report waits. The request keeps the time limits and the failover of an ordinary call.
+    # A node may have no capacity for a wait, so only the first attempt asks for one.
+    brief_wait = 0.0
 
     def __init__(self, operation: str, arguments: Mapping[str, Any], *, key: str | None = None, fence: str | None = None,
                  repeatable: bool = False, items: list[bytes] | None = None, pin: Pin | None = None) -> None:
@@ -121,12 +123,6 @@ class Request:
     @property
     def cluster(self) -> str:
         return self.pin.cluster if self.pin else ""
-
-    def wait_briefly(self, wait: float) -> None:
-        """Lets the claim of a report wait. The request keeps the time limits and the failover of an ordinary call.
-
-        A node may have no room for a wait, so a retry omits it unless an earlier attempt may have used the key."""
-        self.arguments["claim"]["wait"], self.waits_briefly = wait, True
 
     def offer(self, limit: float) -> Call | None:
         """A batch carries first attempts that do not wait, at writes and at plain reads of one object."""
@@ -173,11 +169,11 @@ class Request:
 
     def encode(self, endpoint: Endpoint, token: str, wait: float, cluster: str = "") -> bytes:
         """`cluster` is that of the client. The request's own pin takes precedence."""
-        if self.waits_briefly and self.attempts > 1 and not self.doubtful_waits:
-            self.arguments["claim"].pop("wait", None)
         arguments: Json = dict(self.arguments)
         if self.can_shorten_wait:
             arguments["wait"] = wait
+        elif self.brief_wait and wait:
+            arguments["claim"] = arguments["claim"] | {"wait": wait}
         target, *parts = self._path.split("{")
         for part in parts:
             name, _, rest = part.partition("}")

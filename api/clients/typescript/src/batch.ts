@@ -58,7 +58,7 @@ export class BatchLane<Outcome> {
   }
 
   /**
-   * Whether a new call should join a batch. An enqueue always looks for others in the same event-loop iteration,
+   * Whether a new call should join a batch. An enqueue always looks for others that have started with it,
    * because their group is one log entry and wakes a worker only once.
    */
   accepts({ mayGroup }: Request): boolean {
@@ -88,7 +88,9 @@ export class BatchLane<Outcome> {
       this.#lastLength = call.item.text.length;
       this.#burst = !this.#busy;
       this.#queue.push([call]);
-      if (!this.#batches) setImmediate(() => this.#flush());
+      // The call may be alone, so it must not wait for the other callbacks of this event-loop iteration.
+      if (this.#burst) void Promise.resolve().then(() => this.#flush());
+      else if (!this.#batches) setImmediate(() => this.#flush());
     }
   }
 

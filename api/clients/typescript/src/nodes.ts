@@ -293,12 +293,10 @@ export class Nodes {
 
   async #sendSingly<T>(request: Request, options: SendOptions, start: number, keyEnd = Infinity): Promise<Reply<T>> {
     const { patience = this.config.timeout, signal } = options;
-    request.encode(request.wait); // The caller may modify its arguments while the request is queued.
+    request.encode(request.briefWait || request.wait); // The caller may modify its arguments while the request is queued.
     if (!this.config.inherited) this.#resolve(ADDRESS_AGE);
     if (this.#lookups && request.lane === "ordinary") await this.#lookups;
-    if (request.wait || request.waitsBriefly || request.lane === "renewal") {
-      return this.#repeat(request, options, start + patience);
-    }
+    if (request.wait || request.briefWait || request.lane === "renewal") return this.#repeat(request, options, start + patience);
     const pool = this.#pools[request.lane];
     const giveUp = () => Math.max(start, this.#progressAt) + patience;
     if (!pool.tryEnter() && !(await pool.enter(giveUp, signal))) {
@@ -383,8 +381,8 @@ export class Nodes {
    */
   async #attempt(request: Request, attempt: Attempt, wait: number, limit: number, round: number, signal?: AbortSignal) {
     const { doubtfulWaits } = request;
-    const earlier = request.canShortenWait ? [...doubtfulWaits].filter((each) => each !== wait) : [];
-    for (let asked = wait; ; ) {
+    const earlier = request.waitVaries ? [...doubtfulWaits].filter((each) => each !== wait) : [];
+    for (let asked = request.sendings ? wait : request.briefWait || wait; ; ) {
       signal?.throwIfAborted();
       const message = request.nextAttempt(asked);
       const known = doubtfulWaits.has(asked);
@@ -396,7 +394,8 @@ export class Nodes {
       try {
         const result = interpret(request, outcome, this.warnings);
         if ("cause" in result && result.doubtful) doubtfulWaits.add(asked);
-        return result;
+        // The Retry-After may concern only the wait, and the tasks are no longer renewed.
+        return "cause" in result && request.briefWait && request.sendings === 1 ? { ...result, pause: 0 } : result;
       } catch (error) {
         if (!(error instanceof Refused)) throw error;
         // These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
@@ -406,7 +405,7 @@ export class Nodes {
         const next = earlier.pop();
         if (error.code !== "idempotency_key_reused" || next === undefined) throw error;
         asked = next;
-        if (wait) continue;
+        if (wait || request.briefWait) continue;
         // These arguments may start a new wait. The timeout closes the connection, which cancels it.
         attempt.slackMax = 0;
         limit = Math.min(limit, (this.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT) * round);

@@ -159,8 +159,11 @@ export class Request {
   wait: number;
   /** It is the long poll of an idle worker, which has no deadline. */
   idleClaim = false;
-  /** It needs no pool, because a worker has only one such wait, and releases must not queue behind it. */
-  waitsBriefly = false;
+  /**
+   * How long the claim of a report waits. The request keeps the time limits and the failover of an ordinary call.
+   * A node may have no capacity for a wait, so only the first attempt asks for one.
+   */
+  briefWait = 0;
   /** How often it has been sent. */
   sendings = 0;
   /** The batch in which the request was interrupted. */
@@ -234,19 +237,14 @@ export class Request {
     this.key = key;
   }
 
-  /**
-   * Lets the claim of a report wait. The request keeps the time limits and the failover of an ordinary call.
-   * A node may have no room for a wait, so a retry omits it unless an earlier attempt may have used the key.
-   */
-  waitBriefly(wait: number | undefined): void {
-    this.#args.claim = { ...(this.#args.claim as Fields), wait };
-    this.waitsBriefly = wait !== undefined;
-    this.#encoded = undefined;
+  /** Whether its attempts may ask for different waits. */
+  get waitVaries(): boolean {
+    return this.canShortenWait || this.briefWait > 0;
   }
 
   /** A retry sends the same bytes, even if the caller has modified a payload in the meantime. */
   encode(wait: number): Message {
-    if (!this.#encoded || (this.canShortenWait && this.#encoded.wait !== wait)) {
+    if (!this.#encoded || (this.waitVaries && this.#encoded.wait !== wait)) {
       this.#encoded = { wait, message: this.#build(wait) };
     }
     return this.#encoded.message;
@@ -254,7 +252,6 @@ export class Request {
 
   /** Returns the message of the next attempt. Its number lets it replace an earlier attempt that is still waiting. */
   nextAttempt(wait: number): Message {
-    if (this.waitsBriefly && this.sendings && !this.doubtfulWaits.size) this.waitBriefly(undefined);
     const message = this.encode(wait);
     if (!this.#numbered || ++this.sendings === 1) return message;
     return { ...message, headers: `${message.headers}Coord-Attempt: ${this.sendings}\r\n` };
@@ -263,7 +260,7 @@ export class Request {
   #build(wait: number): Message {
     const { rawBody, conversions } = this.#row;
     const { start, parameters } = pathOf(this.#row);
-    const args = this.#args;
+    const args: Fields = this.briefWait && wait ? { ...this.#args, claim: { ...(this.#args.claim as Fields), wait } } : this.#args;
     let target = start;
     for (const [name, rest] of parameters) {
       const segment = escape(args[name] ?? "", name);

@@ -149,7 +149,8 @@ class Worker<Payload> {
         await new Promise<void>((resolve) => (this.#wake = resolve));
         continue;
       }
-      await new Promise(setImmediate); // Handlers that end in the same event-loop iteration share one request.
+      // Handlers that end in the same event-loop iteration share one request, which may replace the poll.
+      if (this.#reports.length || this.setup.claims.reportsWait) await new Promise(setImmediate);
       const [oldest] = this.#reports;
       if (oldest && !oldest.alone && mayPoll() && this.setup.claims.reportsWait) this.#startPoll(this.#report(true));
       else if (oldest) await this.#report(false);
@@ -245,7 +246,7 @@ class Worker<Payload> {
     const { claims, maxStall, stopping } = this.setup;
     const request = new Request(operation, args, { lane: "ending", pin });
     request.idleClaim = request.wait >= CLAIM_WAIT;
-    if (waits && args.claim) request.waitBriefly(REPORT_WAIT);
+    if (waits && args.claim) request.briefWait = REPORT_WAIT;
     const start = now();
     let unused: string | null | undefined; // The lease of tasks that were not started. It is undefined without a response.
     let found = false;

@@ -99,7 +99,7 @@ final class Attempts {
             sent = exchange.sent;
             return noteDoubt(result.outcome(), 0);
         }
-        if (request.waitsBriefly()) { // A worker has only one such wait, and releases must not queue behind it.
+        if (request.briefWait > 0) { // A worker has only one such wait, and releases must not queue behind it.
             return attempt(false);
         }
         Gate withoutWait = request.priority == Request.Priority.FINISHING ? transport.finishing : transport.ordinary;
@@ -149,14 +149,16 @@ final class Attempts {
         exchange = transport.router.begin(wait > 0 ? Purpose.WAIT : Purpose.CALL);
         exchange.slackMax = giveUp - sent - limit;
         exchange.trustedSince = forgottenAt;
-        Deque<Long> earlier = new ArrayDeque<>(request.canShortenWait ? request.doubtfulWaits : Set.of());
+        boolean brief = request.briefWait > 0;
+        Deque<Long> earlier = new ArrayDeque<>(request.canShortenWait || brief ? request.doubtfulWaits : Set.of());
         earlier.remove(wait);
-        Outcome outcome = exchange(wait, limit);
+        Outcome outcome = exchange(brief && request.sendings.get() == 0 ? request.briefWait : wait, limit);
         while (!earlier.isEmpty() && outcome.refusedWith("idempotency_key_reused")) {
             // The earlier arguments may start a new wait. The timeout closes the connection, which cancels it.
             long replayLimit = transport.sandbox ? SANDBOX_REPLAY_LIMIT : REPLAY_LIMIT;
-            exchange.slackMax = wait == 0 ? 0 : exchange.slackMax;
-            outcome = exchange(earlier.removeLast(), wait == 0 ? Math.min(limit, replayLimit * number) : limit);
+            boolean cutsWait = wait == 0 && !brief;
+            exchange.slackMax = cutsWait ? 0 : exchange.slackMax;
+            outcome = exchange(earlier.removeLast(), cutsWait ? Math.min(limit, replayLimit * number) : limit);
         }
         return outcome;
     }
@@ -197,7 +199,9 @@ final class Attempts {
         long pause = transport.failOver(exchange, outcome, number);
         forgottenAt = exchange.forgotten ? Clock.now() : forgottenAt;
         // The Retry-After of an unavailable node does not delay a request's first attempt at another node.
-        if (!outcome.stays() && !outcome.doubtful() && !setbacks.containsKey(transport.router.choose(exchange.purpose))) {
+        // The Retry-After for a report may concern only its wait, and its tasks are no longer renewed.
+        if (!outcome.stays() && !outcome.doubtful() && !setbacks.containsKey(transport.router.choose(exchange.purpose))
+                || request.briefWait > 0 && request.sendings.get() == 1) {
             pause = transport.backoff(number);
         }
         if (outcome.doubtful() && request.key != null) {

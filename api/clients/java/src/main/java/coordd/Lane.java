@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.StringJoiner;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * Combines the first attempts of concurrent calls into batches. Each call has its own idempotency key, and retries singly.
@@ -27,6 +28,8 @@ final class Lane {
     /** Enqueues that start this close together begin a burst. Half of this pause ends it. */
     private static final long BURST_GAP = Clock.MILLISECOND / 5;
     private static final long BURST_LIMIT = Clock.MILLISECOND;
+    /** The callers of a burst are expected back for this long. */
+    private static final long BURST_ECHO = 20 * Clock.MILLISECOND;
     private static final Route ROUTE = new Route("batch", "POST", "/v1/batch", false, "requests", false, 0);
     private static final Set<String> BATCHES_ALREADY =
             Set.of("queue.claim", ClaimPlan.CLAIM_ANY, "queue.next", "queue.enqueue_many", "batch");
@@ -37,7 +40,8 @@ final class Lane {
     private int batches;
     private long pausedUntil;
     private volatile long ungroupedUntil;
-    private volatile long lastEnqueue;
+    private long lastEnqueue;
+    private long expectedUntil;
     /** The latest batch with enqueues had many, so the next enqueue probably has company too. */
     private volatile boolean bursty;
 
@@ -116,16 +120,23 @@ final class Lane {
             batches--;
         } else if (items.get(0).queue != null) {
             bursty = items.size() >= DIRECT_CALLS;
+            expectedUntil = Clock.now() + BURST_ECHO;
         }
         return CallGroup.form(items, Clock.now() >= ungroupedUntil);
     }
 
-    /** Lets other threads run for as long as their enqueues keep arriving. */
+    /** A call that is alone in the queue is not delayed, unless a burst has only just been sent. */
+    private synchronized boolean expectsMore() {
+        long at = Clock.now();
+        return (queue.size() > 1 || bursty && at < expectedUntil) && at < lastEnqueue + BURST_GAP / 2;
+    }
+
+    /** Lets other threads run for as long as their enqueues keep arriving. On a busy machine, a yield would cost a time slice. */
     private void gather() {
         long end = Clock.now() + BURST_LIMIT;
-        do {
-            Thread.yield();
-        } while (Clock.now() < Math.min(lastEnqueue + BURST_GAP / 2, end));
+        while (expectsMore() && Clock.now() < end) {
+            LockSupport.parkNanos(BURST_GAP / 10);
+        }
     }
 
     /** Counts the caller's batch as a single request, so that later calls do not queue behind it. It fails if some already do. */

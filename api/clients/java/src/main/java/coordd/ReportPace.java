@@ -7,6 +7,8 @@ final class ReportPace {
 
     /** How long a worker waits for the handlers that it has just started. */
     private static final long GATHER = Clock.MILLISECOND;
+    /** Fewer tasks probably arrived independently, and the next ones must not wait for their handlers. */
+    private static final int BURST_TASKS = 4;
 
     /** The latest handlers have neither ended nor proved to be slow. */
     private boolean gathering;
@@ -18,9 +20,9 @@ final class ReportPace {
     private long busyUntil = Long.MIN_VALUE;
 
     /** Notes that a claim has added handlers to those that were running. */
-    void started(int running) {
+    void started(int running, int added) {
         gatherTime(running);
-        if (!gathering) {
+        if (!gathering && added >= BURST_TASKS) {
             gathering = true;
             gatherUntil = Clock.now() + GATHER;
             others = running;

@@ -47,9 +47,11 @@ final class Request {
     boolean optional;
     /** Reports whether a slow renewal is still of use after its patience has ended. */
     BooleanSupplier wanted = () -> false;
-
-    /** The claim of a report without its brief wait, or null. */
-    private Object immediateClaim;
+    /**
+     * How long the claim of a report waits. The request keeps the time limits and the failover of an ordinary call.
+     * A node may have no capacity for a wait, so only the first attempt asks for one.
+     */
+    long briefWait;
 
     /** Copies the arguments, so that the caller may change them afterwards. */
     Request(Route route, Map<String, ?> given) {
@@ -100,21 +102,6 @@ final class Request {
         copy.canShortenWait = canShortenWait;
         copy.doubtfulWaits.add(wait);
         return copy;
-    }
-
-    /**
-     * Lets the claim of a report wait. The request keeps the time limits and the failover of an ordinary call.
-     * A node may have no room for a wait, so a retry omits it unless an earlier attempt may have used the key.
-     */
-    void waitBriefly(long duration) {
-        immediateClaim = arguments.get("claim");
-        Map<Object, Object> claim = new LinkedHashMap<>((Map<?, ?>) immediateClaim);
-        claim.put("wait", milliseconds(duration));
-        arguments.put("claim", claim);
-    }
-
-    boolean waitsBriefly() {
-        return immediateClaim != null;
     }
 
     boolean doubtful() {
@@ -217,12 +204,13 @@ final class Request {
 
     byte[] encode(Exchange exchange, long askedWait, boolean waits, boolean surplus) {
         Host host = exchange.node.host;
-        if (waitsBriefly() && sendings.get() > 0 && !doubtful()) {
-            arguments.put("claim", immediateClaim);
-        }
         Map<String, Object> rest = new LinkedHashMap<>(arguments);
         if (canShortenWait) {
             rest.put("wait", milliseconds(askedWait));
+        } else if (briefWait > 0 && askedWait > 0) {
+            Map<Object, Object> claim = new LinkedHashMap<>((Map<?, ?>) rest.get("claim"));
+            claim.put("wait", milliseconds(askedWait));
+            rest.put("claim", claim);
         }
         StringBuilder head = new StringBuilder(256).append(route.method()).append(' ').append(host.prefix);
         takePath(rest, head);

@@ -182,7 +182,7 @@ final class Worker {
         }
         Request request = Request.of("queue.next", arguments).pinned(batch.get(0).tenure.pin);
         if (slots > 0 && !polling && pending.isEmpty() && claims.queues.size() == 1 && pace.expectsTasks()) {
-            request.waitBriefly(ReportPace.WAIT);
+            request.briefWait = ReportPace.WAIT;
             awaitTasks(abandoned, request, slots, delivery -> reported(queue, batch, delivery.error));
             return;
         }
@@ -245,7 +245,7 @@ final class Worker {
             if (!delivery.tasks.isEmpty() && !stopping.fired()) {
                 int others = running.size();
                 delivery.tasks.forEach(this::start);
-                pace.started(others);
+                pace.started(others, delivery.tasks.size());
             } else if (!delivery.lease.isEmpty() || slots > 0 && delivery.error != null && request.doubtful()) {
                 undo(delivery);
             }
