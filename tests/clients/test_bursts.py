@@ -25,6 +25,7 @@ OVERLOADED = response(503, "overloaded", retryable=True)
 QUOTA_REACHED = response(429, "too_many_requests", retryable=True, headers=f"Coord-Node: relay\r\nRetry-After: {LONG}\r\n")
 
 
+@pytest.mark.timing
 def test_a_burst_takes_few_log_entries_through_an_idle_worker(everyone: Everyone, tmp_path: Path) -> None:
     """A busy machine spreads the calls of threads over time, so their producer and worker may succeed in different bursts."""
     @everyone
@@ -69,6 +70,7 @@ def test_a_lone_enqueue_is_sent_singly(everyone: Everyone) -> None:
         eventually(lambda: c.do("enqueue", queue=alone, payload=1) and relay.matching(alone), f"{t.name} expects no more company")
 
 
+@pytest.mark.timing
 def test_other_calls_do_not_queue_behind_a_burst(everyone: Everyone) -> None:
     @everyone
     def _(t: Case) -> None:
