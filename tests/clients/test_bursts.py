@@ -2,6 +2,7 @@
 
 The libraries combine only what arrives within a short time. The tests therefore repeat their steps until that has happened."""
 
+import contextlib
 import json
 import re
 import threading
@@ -55,6 +56,29 @@ def test_a_burst_takes_few_log_entries_through_an_idle_worker(everyone: Everyone
         expect(3, "the worker", lambda: node.request("POST", path + "/tasks", [{"payload": COMPLETE}] * BURST))
         if t.driver.name in EVENT_LOOPS:
             expect(4, "a burst", lambda: c.do("burst", queue=t.name, count=BURST, payload=COMPLETE))
+
+
+def test_large_tasks_share_batches_of_a_limited_size_that_are_sent_concurrently(everyone: Everyone) -> None:
+    @everyone
+    def _(t: Case) -> None:
+        def await_second_array(request: Request) -> Action:
+            if b"separable" not in request.body:
+                return 0.2
+            if not overlapped.is_set():
+                with contextlib.suppress(threading.BrokenBarrierError):
+                    pair.wait(1)
+            return PASS
+
+        def overlaps() -> bool:
+            pair.reset()
+            assert c.do("burst", queue=t.name, count=60, payload="x" * 20_000) == 60
+            return overlapped.is_set()
+
+        overlapped = threading.Event()
+        pair, relay = threading.Barrier(2, overlapped.set), t.relay(await_second_array)
+        c = t.client([relay.url])
+        eventually(overlaps, f"{t.name} sends two arrays concurrently")
+        assert max(len(each.body) for each in relay.requests) < 300_000, t.name
 
 
 def test_a_lone_enqueue_is_sent_singly(everyone: Everyone) -> None:

@@ -31,6 +31,7 @@ type lane struct {
 	mu              sync.Mutex
 	direct, batches int
 	queue           []*batchedCall
+	newBytes        int // What has been queued since a sender last started or took calls.
 	pausedUntil     time.Duration
 	ungroupedUntil  time.Duration
 	lastEnqueue     time.Duration
@@ -104,10 +105,10 @@ func (c *Client) attemptInBatch(ctx context.Context, l *lane, r *request, limit 
 	}
 	node, queued := c.router.choose(forCall), now()
 	l.mu.Lock()
-	l.queue = append(l.queue, call)
-	if l.batches == 0 || l.batches < concurrentBatches && len(l.queue)%batchCalls == 0 {
+	l.queue, l.newBytes = append(l.queue, call), l.newBytes+len(call.item)
+	if l.batches == 0 || l.batches < concurrentBatches && (len(l.queue)%batchCalls == 0 || l.newBytes >= batchBodyBytes) {
 		go c.sendBatches(l, call.queue != "" && l.batches == 0 && l.direct < directCalls)
-		l.batches++
+		l.batches, l.newBytes = l.batches+1, 0
 	}
 	l.mu.Unlock()
 	select {
@@ -152,7 +153,7 @@ func (l *lane) take() (calls []*batchedCall, groups []callGroup) {
 			call.taken, calls, size = true, append(calls, call), size+len(call.item)
 		}
 	}
-	if calls == nil {
+	if l.newBytes = 0; calls == nil {
 		l.batches, l.queue = l.batches-1, nil
 	} else if calls[0].queue != "" {
 		l.bursty, l.expectedUntil = len(calls) >= directCalls, now()+burstEcho

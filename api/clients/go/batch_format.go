@@ -9,7 +9,10 @@ import (
 	"strings"
 )
 
-const batchItemBytes = 16 << 10 // A larger call gains nothing from a batch.
+const (
+	batchItemBytes = 16 << 10 // A larger call gains nothing from a batch.
+	groupItemBytes = 32 << 10 // An enqueue may be larger, because it shares the log entry of its group.
+)
 
 // batchable reports whether the request is a first attempt that does not wait, at a write or at a plain read of one object.
 func (r *request) batchable() bool {
@@ -31,7 +34,9 @@ func (r *request) batchItem(queue string) (item, task []byte) {
 	if r.fence != "" {
 		item = appendJSON(append(item, `,"fence":`...), r.fence)
 	}
+	maxBytes := batchItemBytes
 	if queue != "" {
+		maxBytes = groupItemBytes
 		if item = appendJSON(append(item, `,"queue":`...), queue); item == nil {
 			return nil, nil
 		}
@@ -48,7 +53,7 @@ func (r *request) batchItem(queue string) (item, task []byte) {
 			return nil, nil
 		}
 		item = append(appendJSON(append(item, ','), name), ':')
-		if item = appendJSON(item, value); item == nil || len(item) > batchItemBytes {
+		if item = appendJSON(item, value); item == nil || len(item) > maxBytes {
 			return nil, nil
 		}
 	}

@@ -58,6 +58,7 @@ class Lane:
         self._places = [None] * CONCURRENT_BATCHES  # Each sender holds one of them.
         self._in_flight: set[Call] = set()  # The first call of each batch.
         self._starting = False
+        self._new_bytes = 0  # What has been queued since a sender last started or took calls. A lost update is harmless.
         self._paused_until = self.ungrouped_until = self._last_enqueue = self._expected_until = 0.0
         self._bursty = False  # The latest batch with enqueues had many, so the next enqueue probably has company too.
 
@@ -93,10 +94,14 @@ class Lane:
     def add(self, call: Call) -> bool:
         """Returns True if the caller must start a sender."""
         self._queue.append(call)
+        self._new_bytes += len(call.item)
         if len(self._places) == CONCURRENT_BATCHES and not self._starting:
             self._starting = True
             return True
-        return len(self._queue) % BATCH_CALLS == 0 and bool(self._places)
+        if self._places and (len(self._queue) % BATCH_CALLS == 0 or self._new_bytes >= BATCH_BYTES):
+            self._new_bytes = 0
+            return True
+        return False
 
     @property
     def unattended(self) -> bool:
@@ -138,7 +143,7 @@ class Lane:
 
     def take(self) -> list[Call]:
         calls: list[Call] = []
-        size = 0
+        size = self._new_bytes = 0
         while True:
             with suppress(IndexError):
                 while len(calls) < BATCH_CALLS and size < BATCH_BYTES:

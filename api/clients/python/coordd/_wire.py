@@ -20,6 +20,7 @@ Json = dict[str, Any]
 HEAD_MAX = 65536
 KEEPALIVE_MAX = 600.0
 BATCH_ITEM_BYTES = 16 * 1024  # A larger call gains nothing from a batch.
+GROUP_ITEM_BYTES = 32 * 1024  # An enqueue may be larger, because it shares the log entry of its group.
 BATCH_FIELDS = {"op", "idempotency_key", "fence"}
 # Claims are batches themselves. Renewals accept no key, so they are never batched.
 BATCHED_WRITES = {name for name, row in OPERATIONS.items() if row[2]} - {"queue.claim", "queue.claim_any", "queue.next", "batch"}
@@ -165,7 +166,8 @@ class Request:
         except (TypeError, ValueError):  # The single request accepts the value or reports the error.
             reraise_signal()
             return b""
-        return data if len(data) <= BATCH_ITEM_BYTES and BATCH_FIELDS.isdisjoint(self.arguments) else b""
+        fits = len(data) <= (GROUP_ITEM_BYTES if queue else BATCH_ITEM_BYTES)
+        return data if fits and BATCH_FIELDS.isdisjoint(self.arguments) else b""
 
     def encode(self, endpoint: Endpoint, token: str, wait: float, cluster: str = "") -> bytes:
         """`cluster` is that of the client. The request's own pin takes precedence."""

@@ -73,6 +73,7 @@ const UNLISTED = new Map<string, Operation>([
 ]);
 const BATCHES = new Set(["queue.claim", "queue.claim_any", "queue.next", ENQUEUE_BATCH, "batch"]);
 const BATCH_ITEM_LENGTH = 16 * 1024; // A larger call gains nothing from a batch.
+const GROUP_ITEM_LENGTH = 32 * 1024; // An enqueue may be larger, because it shares the log entry of its group.
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const paths = new Map<Operation, { start: string; parameters: Map<string, string> }>();
 
@@ -213,21 +214,22 @@ export class Request {
   /** Returns the request as an element of a batch, or nothing if it must be sent singly. */
   batchItem(): BatchItem | undefined {
     const queue = this.mayGroup && typeof this.#args.queue === "string" ? this.#args.queue : "";
+    const maxLength = queue ? GROUP_ITEM_LENGTH : BATCH_ITEM_LENGTH;
     const fields: Fields = queue ? {} : { op: this.operation, idempotency_key: this.key, fence: this.#fence };
     for (const name of Object.keys(this.#args)) {
       const value = this.#args[name];
       if (value === undefined || (queue && name === "queue")) continue;
       if (name === "op" || name === "idempotency_key" || name === "fence") return undefined;
-      if (typeof value === "string" && value.length > BATCH_ITEM_LENGTH) return undefined;
+      if (typeof value === "string" && value.length > maxLength) return undefined;
       // The caller may modify an object before a retry needs it.
-      if (typeof value === "object" && this.encode(0).body.length > BATCH_ITEM_LENGTH) return undefined;
+      if (typeof value === "object" && this.encode(0).body.length > maxLength) return undefined;
       fields[name] = convert(value, this.#row.conversions?.[name], name);
     }
     const task = queue && stringify(fields);
     const head = queue && `{"op":"queue.enqueue","idempotency_key":"${this.key}","queue":${JSON.stringify(queue)}`;
     const text = queue ? head + (task === "{}" ? "" : ",") + task.slice(1) : stringify(fields);
     // An escaped half of a surrogate pair would make the whole batch invalid.
-    return text.length > BATCH_ITEM_LENGTH || text.includes("\\ud") ? undefined : { request: this, text, queue, task };
+    return text.length > maxLength || text.includes("\\ud") ? undefined : { request: this, text, queue, task };
   }
 
   /** Replaces a generated key before the first attempt. */

@@ -21,6 +21,8 @@ final class Lane {
     private static final int BATCH_CALLS = 100;
     private static final int BATCH_CHARS = 256 << 10;
     private static final int ITEM_CHARS = 16 << 10; // A larger call gains nothing from a batch.
+    /** An enqueue may be larger, because it shares the log entry of its group. */
+    private static final int GROUP_ITEM_CHARS = 32 << 10;
     /** How long calls are sent singly after a node or a proxy has rejected a batch. */
     private static final long PAUSE = 10 * Clock.SECOND;
     /** How long enqueues are not combined after a node has rejected a group. */
@@ -38,6 +40,8 @@ final class Lane {
     private final Deque<BatchItem> queue = new ArrayDeque<>();
     private int direct;
     private int batches;
+    /** What has been queued since a sender last started or took calls. */
+    private long newChars;
     private long pausedUntil;
     private volatile long ungroupedUntil;
     private long lastEnqueue;
@@ -80,7 +84,7 @@ final class Lane {
     /** Returns null if the call was cancelled or must be sent singly. */
     BatchItem attempt(Signal stop, Request request, long limit) {
         BatchItem item = BatchItem.canExpress(request) ? new BatchItem(request, limit) : null;
-        if (item == null || item.text.length() > ITEM_CHARS) {
+        if (item == null || item.text.length() > (item.queue == null ? ITEM_CHARS : GROUP_ITEM_CHARS)) {
             bursty = false; // Large enqueues would otherwise keep being encoded twice.
             return null;
         }
@@ -98,10 +102,12 @@ final class Lane {
     }
 
     private synchronized void add(BatchItem item) {
-        if (batches == 0 || batches < CONCURRENT_BATCHES && (queue.size() + 1) % BATCH_CALLS == 0) {
+        newChars += item.text.length();
+        if (batches == 0 || batches < CONCURRENT_BATCHES && ((queue.size() + 1) % BATCH_CALLS == 0 || newChars >= BATCH_CHARS)) {
             boolean burst = item.queue != null && batches == 0 && direct < DIRECT_CALLS;
             transport.threads.execute(() -> sendAll(burst));
             batches++;
+            newChars = 0;
         }
         queue.add(item);
     }
@@ -116,6 +122,7 @@ final class Lane {
         for (int size = 0; !queue.isEmpty() && items.size() < BATCH_CALLS && size < BATCH_CHARS; items.add(queue.remove())) {
             size += queue.element().text.length();
         }
+        newChars = 0;
         if (items.isEmpty()) {
             batches--;
         } else if (items.get(0).queue != null) {
