@@ -73,6 +73,7 @@ const UNLISTED = new Map<string, Operation>([
 ]);
 const BATCHES = new Set(["queue.claim", "queue.claim_any", "queue.next", ENQUEUE_BATCH, "batch"]);
 const BATCH_ITEM_LENGTH = 16 * 1024; // A larger call gains nothing from a batch.
+const GROUP_ITEM_LENGTH = 32 * 1024; // An enqueue may be larger, because it shares the log entry of its group.
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const paths = new Map<Operation, { start: string; parameters: Map<string, string> }>();
 
@@ -159,8 +160,11 @@ export class Request {
   wait: number;
   /** It is the long poll of an idle worker, which has no deadline. */
   idleClaim = false;
-  /** It needs no pool, because a worker has only one such wait, and releases must not queue behind it. */
-  waitsBriefly = false;
+  /**
+   * How long the claim of a report waits. The request keeps the time limits and the failover of an ordinary call.
+   * A node may have no capacity for a wait, so only the first attempt asks for one.
+   */
+  briefWait = 0;
   /** How often it has been sent. */
   sendings = 0;
   /** The batch in which the request was interrupted. */
@@ -210,21 +214,22 @@ export class Request {
   /** Returns the request as an element of a batch, or nothing if it must be sent singly. */
   batchItem(): BatchItem | undefined {
     const queue = this.mayGroup && typeof this.#args.queue === "string" ? this.#args.queue : "";
+    const maxLength = queue ? GROUP_ITEM_LENGTH : BATCH_ITEM_LENGTH;
     const fields: Fields = queue ? {} : { op: this.operation, idempotency_key: this.key, fence: this.#fence };
     for (const name of Object.keys(this.#args)) {
       const value = this.#args[name];
       if (value === undefined || (queue && name === "queue")) continue;
       if (name === "op" || name === "idempotency_key" || name === "fence") return undefined;
-      if (typeof value === "string" && value.length > BATCH_ITEM_LENGTH) return undefined;
+      if (typeof value === "string" && value.length > maxLength) return undefined;
       // The caller may modify an object before a retry needs it.
-      if (typeof value === "object" && this.encode(0).body.length > BATCH_ITEM_LENGTH) return undefined;
+      if (typeof value === "object" && this.encode(0).body.length > maxLength) return undefined;
       fields[name] = convert(value, this.#row.conversions?.[name], name);
     }
     const task = queue && stringify(fields);
     const head = queue && `{"op":"queue.enqueue","idempotency_key":"${this.key}","queue":${JSON.stringify(queue)}`;
     const text = queue ? head + (task === "{}" ? "" : ",") + task.slice(1) : stringify(fields);
     // An escaped half of a surrogate pair would make the whole batch invalid.
-    return text.length > BATCH_ITEM_LENGTH || text.includes("\\ud") ? undefined : { request: this, text, queue, task };
+    return text.length > maxLength || text.includes("\\ud") ? undefined : { request: this, text, queue, task };
   }
 
   /** Replaces a generated key before the first attempt. */
@@ -234,19 +239,14 @@ export class Request {
     this.key = key;
   }
 
-  /**
-   * Lets the claim of a report wait. The request keeps the time limits and the failover of an ordinary call.
-   * A node may have no room for a wait, so a retry omits it unless an earlier attempt may have used the key.
-   */
-  waitBriefly(wait: number | undefined): void {
-    this.#args.claim = { ...(this.#args.claim as Fields), wait };
-    this.waitsBriefly = wait !== undefined;
-    this.#encoded = undefined;
+  /** Whether its attempts may ask for different waits. */
+  get waitVaries(): boolean {
+    return this.canShortenWait || this.briefWait > 0;
   }
 
   /** A retry sends the same bytes, even if the caller has modified a payload in the meantime. */
   encode(wait: number): Message {
-    if (!this.#encoded || (this.canShortenWait && this.#encoded.wait !== wait)) {
+    if (!this.#encoded || (this.waitVaries && this.#encoded.wait !== wait)) {
       this.#encoded = { wait, message: this.#build(wait) };
     }
     return this.#encoded.message;
@@ -254,7 +254,6 @@ export class Request {
 
   /** Returns the message of the next attempt. Its number lets it replace an earlier attempt that is still waiting. */
   nextAttempt(wait: number): Message {
-    if (this.waitsBriefly && this.sendings && !this.doubtfulWaits.size) this.waitBriefly(undefined);
     const message = this.encode(wait);
     if (!this.#numbered || ++this.sendings === 1) return message;
     return { ...message, headers: `${message.headers}Coord-Attempt: ${this.sendings}\r\n` };
@@ -263,7 +262,7 @@ export class Request {
   #build(wait: number): Message {
     const { rawBody, conversions } = this.#row;
     const { start, parameters } = pathOf(this.#row);
-    const args = this.#args;
+    const args: Fields = this.briefWait && wait ? { ...this.#args, claim: { ...(this.#args.claim as Fields), wait } } : this.#args;
     let target = start;
     for (const [name, rest] of parameters) {
       const segment = escape(args[name] ?? "", name);

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.StringJoiner;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * Combines the first attempts of concurrent calls into batches. Each call has its own idempotency key, and retries singly.
@@ -20,6 +21,8 @@ final class Lane {
     private static final int BATCH_CALLS = 100;
     private static final int BATCH_CHARS = 256 << 10;
     private static final int ITEM_CHARS = 16 << 10; // A larger call gains nothing from a batch.
+    /** An enqueue may be larger, because it shares the log entry of its group. */
+    private static final int GROUP_ITEM_CHARS = 32 << 10;
     /** How long calls are sent singly after a node or a proxy has rejected a batch. */
     private static final long PAUSE = 10 * Clock.SECOND;
     /** How long enqueues are not combined after a node has rejected a group. */
@@ -27,6 +30,8 @@ final class Lane {
     /** Enqueues that start this close together begin a burst. Half of this pause ends it. */
     private static final long BURST_GAP = Clock.MILLISECOND / 5;
     private static final long BURST_LIMIT = Clock.MILLISECOND;
+    /** The callers of a burst are expected back for this long. */
+    private static final long BURST_ECHO = 20 * Clock.MILLISECOND;
     private static final Route ROUTE = new Route("batch", "POST", "/v1/batch", false, "requests", false, 0);
     private static final Set<String> BATCHES_ALREADY =
             Set.of("queue.claim", ClaimPlan.CLAIM_ANY, "queue.next", "queue.enqueue_many", "batch");
@@ -35,9 +40,12 @@ final class Lane {
     private final Deque<BatchItem> queue = new ArrayDeque<>();
     private int direct;
     private int batches;
+    /** What has been queued since a sender last started or took calls. */
+    private long newChars;
     private long pausedUntil;
     private volatile long ungroupedUntil;
-    private volatile long lastEnqueue;
+    private long lastEnqueue;
+    private long expectedUntil;
     /** The latest batch with enqueues had many, so the next enqueue probably has company too. */
     private volatile boolean bursty;
 
@@ -76,7 +84,7 @@ final class Lane {
     /** Returns null if the call was cancelled or must be sent singly. */
     BatchItem attempt(Signal stop, Request request, long limit) {
         BatchItem item = BatchItem.canExpress(request) ? new BatchItem(request, limit) : null;
-        if (item == null || item.text.length() > ITEM_CHARS) {
+        if (item == null || item.text.length() > (item.queue == null ? ITEM_CHARS : GROUP_ITEM_CHARS)) {
             bursty = false; // Large enqueues would otherwise keep being encoded twice.
             return null;
         }
@@ -94,10 +102,12 @@ final class Lane {
     }
 
     private synchronized void add(BatchItem item) {
-        if (batches == 0 || batches < CONCURRENT_BATCHES && (queue.size() + 1) % BATCH_CALLS == 0) {
+        newChars += item.text.length();
+        if (batches == 0 || batches < CONCURRENT_BATCHES && ((queue.size() + 1) % BATCH_CALLS == 0 || newChars >= BATCH_CHARS)) {
             boolean burst = item.queue != null && batches == 0 && direct < DIRECT_CALLS;
             transport.threads.execute(() -> sendAll(burst));
             batches++;
+            newChars = 0;
         }
         queue.add(item);
     }
@@ -112,20 +122,28 @@ final class Lane {
         for (int size = 0; !queue.isEmpty() && items.size() < BATCH_CALLS && size < BATCH_CHARS; items.add(queue.remove())) {
             size += queue.element().text.length();
         }
+        newChars = 0;
         if (items.isEmpty()) {
             batches--;
         } else if (items.get(0).queue != null) {
             bursty = items.size() >= DIRECT_CALLS;
+            expectedUntil = Clock.now() + BURST_ECHO;
         }
         return CallGroup.form(items, Clock.now() >= ungroupedUntil);
     }
 
-    /** Lets other threads run for as long as their enqueues keep arriving. */
+    /** A call that is alone in the queue is not delayed, unless a burst has only just been sent. */
+    private synchronized boolean expectsMore() {
+        long at = Clock.now();
+        return (queue.size() > 1 || bursty && at < expectedUntil) && at < lastEnqueue + BURST_GAP / 2;
+    }
+
+    /** Lets other threads run for as long as their enqueues keep arriving. On a busy machine, a yield would cost a time slice. */
     private void gather() {
         long end = Clock.now() + BURST_LIMIT;
-        do {
-            Thread.yield();
-        } while (Clock.now() < Math.min(lastEnqueue + BURST_GAP / 2, end));
+        while (expectsMore() && Clock.now() < end) {
+            LockSupport.parkNanos(BURST_GAP / 10);
+        }
     }
 
     /** Counts the caller's batch as a single request, so that later calls do not queue behind it. It fails if some already do. */
