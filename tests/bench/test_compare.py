@@ -41,6 +41,14 @@ def test_the_secured_results_are_the_headline(page, tmp_path):
     assert "777,000" in (tmp_path / "README.md").read_text() and "777,000" in (tmp_path / "compare.svg").read_text()
 
 
+def test_the_secured_writes_reach_their_own_table(page):
+    rounds = dict.fromkeys(secured.WRITE_COLUMNS, [Result(rate, 1, 2) for rate in (600, 700, 800)])
+    rounds["ZooKeeper, Java"] = [Result(rate, 3, 4) for rate in (100, 700, 400)]
+    secured.publish_writes(secured.writes_table(dict.fromkeys(secured.WRITE_ROWS, rounds)))
+    assert "| Write a key, 64 clients | coordd, Go | 700 | 2.00 (1.00 to 6.00) | 1 + 2 |" in page.read_text()
+    assert "| Write a key, 64 clients | ZooKeeper, Java | 400 |  | 3 + 4 |" in page.read_text()
+
+
 def test_the_secured_tasks_reach_their_own_table(page):
     rounds = dict.fromkeys(tasks.ROWS, [Result(rate, 1, 2, 3, 4) for rate in (600, 700, 800)])
     rounds["Asynq, Go"] = [Result(rate, 1, 2) for rate in (100, 700, 400)]

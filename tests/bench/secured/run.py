@@ -39,6 +39,7 @@ HEADLINE_COLUMNS = {"coordd": "coordd, Go", "etcd": "etcd, Go", "ZooKeeper": "Zo
 WRITE_ROWS = [row for row, (work, *_) in ROWS.items() if work == "write"]
 WRITE_COLUMNS = [column for column, (kind, *_) in COLUMNS.items() if kind is not Etcd]
 CPU_ROWS = [row for row, (work, _, clients) in ROWS.items() if work != "unsynced" and clients > 1]
+Rounds = dict[str, dict[str, list[Result]]]
 
 
 def serves(column: str, row: str) -> bool:
@@ -82,10 +83,21 @@ def cpu_table(results: dict[str, dict[str, Result]], rows: list[str], columns: l
                          [[row, *(results[row][column].cpu() for column in columns)] for row in rows])
 
 
-def ratio_table(rounds: dict[str, dict[str, list[Result]]]) -> str:
+def medians(rounds: Rounds) -> dict[str, dict[str, Result]]:
+    return {row: {column: median(each) for column, each in columns.items()} for row, columns in rounds.items()}
+
+
+def writes_table(rounds: Rounds) -> str:
     *own, rival = WRITE_COLUMNS
-    return figures.table(["As a multiple of ZooKeeper", *own],
-                         [[row, *(ratio(rounds[row][column], rounds[row][rival]) for column in own)] for row in WRITE_ROWS])
+    results = medians(rounds)
+    head = ["Writes with TLS", "Library", "Per second", "As a multiple of ZooKeeper", "CPU µs of the client + the nodes"]
+    return figures.table(head, [[row, column, figures.number(results[row][column].rate),
+                                 ratio(rounds[row][column], rounds[row][rival]) if column in own else "",
+                                 results[row][column].cpu()] for row in WRITE_ROWS for column in WRITE_COLUMNS])
+
+
+def publish_writes(text: str) -> None:
+    figures.write("secured writes", text)
 
 
 def publish(text, results):
@@ -102,17 +114,23 @@ def main():
     parser.add_argument("--build", type=Path, default=TOP / "build")
     parser.add_argument("--seconds", type=float, default=SECONDS, help="the duration of a round")
     parser.add_argument("--print-only", action="store_true", help="leave the pages unchanged")
-    parser.add_argument("--writes", action="store_true", help="measure only the writes, without etcd, and only print them")
+    parser.add_argument("--writes", action="store_true", help="measure and update only the table of writes")
     options = parser.parse_args()
     os.environ["TEST_COORDD"] = str(options.build.resolve() / "coordd")
-    rows, cpu_rows, columns = (WRITE_ROWS, WRITE_ROWS, WRITE_COLUMNS) if options.writes else (list(ROWS), CPU_ROWS, list(COLUMNS))
+    rows, columns = (WRITE_ROWS, WRITE_COLUMNS) if options.writes else (list(ROWS), list(COLUMNS))
     rounds, flushes = measure(options.build.resolve(), options.seconds, rows, columns)
-    results = {row: {column: median(each) for column, each in rounds[row].items()} for row in rows}
     where = figures.where(figures.commit(), *servers.versions(*([] if options.writes else ["etcd"]), "ZooKeeper", "Curator"))
-    text = "\n".join([table(results, rows, {column: column for column in columns}), ratio_table(rounds),
-                      cpu_table(results, cpu_rows, columns), where, describe_flushes(flushes), ""])
+    conditions = f"{where}\n{describe_flushes(flushes)}\n"
+    writes = f"{writes_table(rounds)}\n{conditions}"
+    print(writes)
+    if not options.print_only:
+        publish_writes(writes)
+    if options.writes:
+        return
+    results = medians(rounds)
+    text = "\n".join([table(results, rows, {each: each for each in columns}), cpu_table(results, CPU_ROWS, columns), conditions])
     print(text)
-    if not (options.print_only or options.writes):
+    if not options.print_only:
         publish(text, results)
 
 
