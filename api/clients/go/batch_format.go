@@ -72,6 +72,8 @@ func appendJSON(text []byte, value any) []byte {
 		return strconv.AppendInt(text, value, 10)
 	case duration:
 		return appendJSON(text, value.String())
+	case document: // The encoder would scan the result of MarshalJSON once more.
+		return appendJSON(text, value.value)
 	case binary:
 		return append(append(append(text, `{"base64":"`...), base64.StdEncoding.EncodeToString(value.Base64)...), `"}`...)
 	}

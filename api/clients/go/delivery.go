@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"coordd/api"
@@ -27,12 +28,14 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 		Finished []api.TaskFinished
 		Queue    string
 		Lease    string
-		Tasks    []json.RawMessage
+		Tasks    []api.ClaimedTask
 	}
 	start := now()
 	response, err := c.send(ctx, r, c.config.Timeout, 0)
 	if err == nil && len(response.body) > 0 { // A truncated replay has no tasks, so exchange undoes its claim.
-		err = response.decode(&result)
+		if err = json.Unmarshal(response.body, &result); err != nil {
+			return delivery{lease: result.Lease}, fmt.Errorf("coordd: the response to a claim cannot be decoded: %w", err)
+		}
 	}
 	for _, each := range result.Finished {
 		if each.Code == "claim_lost" {
@@ -40,19 +43,19 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 		}
 	}
 	queue = either(result.Queue, queue) // The new tasks may come from a different queue than the finished ones.
-	d := delivery{queue: queue, lease: result.Lease, tasks: make([]api.ClaimedTask, len(result.Tasks))}
+	d := delivery{queue: queue, lease: result.Lease, tasks: result.Tasks}
+	texts := sync.OnceValue(func() []json.RawMessage { return taskTexts(response.body) })
 	var grants []*Grant
-	for i, data := range result.Tasks {
+	for i := range result.Tasks {
 		task := &d.tasks[i]
-		if err := json.Unmarshal(data, task); err != nil {
-			return d, fmt.Errorf("coordd: a claimed task cannot be decoded: %w", err)
-		}
 		t := terms{Token: task.Token, Lease: task.Lease, ExpiresInMs: *either(task.ExpiresInMs, new(int64))}
 		g := c.newGrant(w.claiming, taskKind, queue+"/"+task.ID, api.Args{"queue": queue, "id": task.ID}, t, response.sentAt)
 		endsInMs := *either(task.EndsInMs, new(int64)) // A cluster of 0.10.0 reports only the timeout.
 		g.timeLimit = milliseconds(either(endsInMs, task.TimeoutMs))
 		g.byDeadline = task.Deadline != "" && g.timeLimit != milliseconds(task.TimeoutMs)
-		g.data, g.pin, grants = data, r.pin, append(grants, g)
+		position := i
+		g.findData = func() json.RawMessage { return texts()[position] }
+		g.pin, grants = r.pin, append(grants, g)
 	}
 	if err != nil || len(grants) == 0 {
 		return d, err
@@ -69,6 +72,13 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	}
 	d.grants = grants
 	return d, nil
+}
+
+// taskTexts splits a response that has been decoded before.
+func taskTexts(body []byte) []json.RawMessage {
+	var result struct{ Tasks []json.RawMessage }
+	_ = json.Unmarshal(body, &result)
+	return result.Tasks
 }
 
 // limitClaims counts the time limits of the tasks from when they began at the earliest. It returns false if the claim must be undone.

@@ -72,6 +72,8 @@ type Grant struct {
 	timeLimit  time.Duration // How long the claim of a task can last at most, or 0.
 	byDeadline bool          // That limit is the task's deadline, and not its timeout.
 
+	findData func() json.RawMessage // It extracts a task's data on demand, because each pass over a large payload is expensive.
+
 	unrepeatable bool // The work of Once has started with AtMostOnce, so the release must not reopen it.
 	releaseOnce  sync.Once
 	releaseErr   error
@@ -160,8 +162,12 @@ func (g *Grant) Lease() string { return g.lease }
 // Data returns the response that granted it. For a membership, it returns the response to the latest heartbeat if there is one.
 func (g *Grant) Data() json.RawMessage {
 	g.client.mu.Lock()
-	defer g.client.mu.Unlock()
-	return slices.Clone(g.data)
+	data := g.data // It is replaced, but never modified.
+	g.client.mu.Unlock()
+	if data == nil && g.findData != nil {
+		data = g.findData()
+	}
+	return slices.Clone(data)
 }
 
 // Release ends the grant. It returns a *LostError if the grant had ended before, and nil otherwise. A release that cannot
