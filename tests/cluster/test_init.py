@@ -221,6 +221,17 @@ def test_all_nodes_are_killed_while_the_cluster_forms(tmp_path, moment):
         cluster.end()
 
 
+def test_a_node_joins_although_the_entry_that_added_it_is_lost(tmp_path):
+    with Cluster(tmp_path, 3, *STEADY, proxied=True) as cluster:
+        cluster.make_leader("n1")
+        cluster.make("n4", "--join", cluster.address("n1"))
+        cluster.proxy.split(["n1", "n4"], ["n2", "n3"])
+        cluster.launch("n4")
+        cluster.wait_leader(but="n1", among=["n2", "n3"])
+        cluster.proxy.heal()
+        all_vote(cluster)
+
+
 @needs_released
 def test_during_an_upgrade_it_finds_the_cluster(tmp_path):
     with run(LAST_RELEASE, Cluster(tmp_path, 3, *PACE).start) as cluster:
