@@ -91,12 +91,21 @@ def test_a_voter_that_has_just_hung_prevents_a_stop(tmp_path, at):
 
 
 def test_a_learner_that_has_just_hung_is_not_promoted(tmp_path):
+    def begin_adding(name, *flags):
+        for follower in followers:
+            cluster.proxy.set(follower, leader, hold=True)
+        cluster.join(name, leader, *flags)
+        until(lambda: cluster.member(name, leader), f"the addition of {name} waits for its commit")
+
     with Cluster(tmp_path, 3, *PATIENT, proxied=True) as cluster:
         leader, *followers = cluster.roles()
-        for name in followers:
-            cluster.proxy.set(name, leader, hold=True)
-        cluster.join("l1", leader)
-        until(lambda: (cluster.member("l1", leader) or {}).get("lag") == 0, "the learner has its uncommitted addition")
+        begin_adding("l1")
+        cluster.pause("l1")
+        cluster.proxy.heal()
+        flush(cluster[leader])
+        begin_adding("o1", "--observer")  # No learner is promoted during another change.
+        cluster.resume("l1")
+        until(lambda: cluster.member("l1", leader)["lag"] == 0, "the learner has caught up")
         cluster.pause("l1")
         cluster.proxy.heal()
         flush(cluster[leader])
