@@ -13,7 +13,10 @@ from tests.support.waiting import all_vote
 
 
 def listening_ports(node):
-    sockets = {path.readlink().name for path in Path(f"/proc/{node.pid}/fd").iterdir()}
+    sockets = set()
+    for path in Path(f"/proc/{node.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # The node has just closed it.
+            sockets.add(path.readlink().name)
     rows = [line.split() for file in Path(f"/proc/{node.pid}/net").glob("tcp*") for line in file.read_text().splitlines()[1:]]
     return {int(row[1].rpartition(":")[2], 16) for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in sockets}
 
