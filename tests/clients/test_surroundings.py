@@ -37,7 +37,7 @@ def test_a_burst_uses_few_connections_and_does_not_delay_renewals(everyone):
         held = c.hold(name=t.name, ttl=TTL)
         burst = c.send("burst", queue=t.name, count=300)
         keeps_renewing(held, relay)
-        assert relay.matching("/tasks") and len(relay.connections) <= 64, t.name
+        assert relay.matching("/tasks") + relay.matching("/v1/batch") and len(relay.connections) <= 64, t.name
         opened.set()
         assert burst.result() == t.api("GET", "queues/{}")["ready"] == 300
         held.finish().result()
