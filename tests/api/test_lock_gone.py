@@ -83,6 +83,8 @@ def test_a_connection_that_is_cut_counts_as_a_loss(client, node, name):
     until(lambda: look(client, name)["history"], "it is over")
     assert look(client, name)["history"][0]["reason"] == "client_gone"
     assert problem(client.request("POST", f"/v1/locks/{name}/acquire"), 423, "lock_held")["next_grant_in_ms"] > 0
+    until(lambda: look(client, name)["delayed_ms"], "the delay follows the holder's deadline", pause_s=0.1)
+    assert problem(client.request("POST", f"/v1/locks/{name}/acquire"), 423, "lock_held")["delayed_ms"] > 0
 
 
 def test_what_was_granted_under_a_key_and_is_over(client, name):
