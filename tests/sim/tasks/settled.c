@@ -84,15 +84,20 @@ void settled_check(void)
 
 enum { DEPTH_MAX = 20 };
 
+/* A redrive unlinks the copy, so a copy that was completed before it does not count. */
+static bool has_completed_copy(const struct known_task *task)
+{
+    return task->copy && task->copy->state == TASK_DONE;
+}
+
 /* Whether a chain of dependencies leads to a task that has failed. A cycle does not. With `is_held`, that task must be
  * able to return. A dead task must have its own reason to stay. */
 static bool lacks_dependency(const struct known_request *request, bool is_held, size_t depth)
 {
-
     for (size_t i = 0; i < request->after_count && depth < DEPTH_MAX; i++) {
         const struct known_task *parent = request->after[i];
         if (parent->state == TASK_DONE ||
-            (has_succeeded(parent) && request->options.on_dep_fail == DEP_FAIL_HOLD))
+            (has_completed_copy(parent) && request->options.on_dep_fail == DEP_FAIL_HOLD))
             continue;
         bool may_return = parent->state == TASK_DEAD && !parent->deleted;
         if (is_unfinished(parent) ? lacks_dependency(parent->request, true, depth + 1)
