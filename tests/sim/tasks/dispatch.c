@@ -97,6 +97,12 @@ static bool awaits_retry(const struct known_task *task)
     return task->claims && (task->state == TASK_READY || task->state == TASK_SCHEDULED);
 }
 
+/* New settings reach the tasks in the order in which they became ready, and each can be dispatched from then on. */
+static bool may_await_settings(const struct known_task *older, const struct known_task *task)
+{
+    return task->queue->is_changing && older->ready_index > task->ready_index;
+}
+
 /* A task that keeps its group's slot for a retry also goes before an older task that has become ready. With
  * group_on_fail=skip, a retry has no position. */
 static void check_group_order(const struct known_task *task, const struct known_task *older)
@@ -106,7 +112,7 @@ static void check_group_order(const struct known_task *task, const struct known_
     if (group_concurrency(task) != 1 || may_be_overdue(older)) return;
     if (task->claims && (blocks || task->token < set_index(task))) return;
     bool keeps_slot = blocks && awaits_retry(older) && older->token > set_index(task);
-    bool is_next = older->state == TASK_READY && !older->claims;
+    bool is_next = older->state == TASK_READY && !older->claims && !may_await_settings(older, task);
     PROMISE("group_order", !is_next && !keeps_slot, "task %llu passes task %llu", ID(task), ID(older));
 }
 

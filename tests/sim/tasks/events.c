@@ -172,6 +172,7 @@ static void follow_state(struct known_task *task, uint64_t state, const struct t
         task->token = entry.index;
         task->request->started |= !task->original;
     }
+    if (state == TASK_READY) task->ready_index = entry.index;
     if (state == TASK_DONE) task->request->completed = true;
     if (state == TASK_DONE && task->original) task->original->copy_succeeded = true;
     if (state == TASK_DEAD) check_death(task, event->dead_reason);

@@ -17,6 +17,7 @@ struct known_queue {
     struct queue_config config;
     bool paused;
     uint64_t set_index; /* The entry that last changed the settings. */
+    bool is_changing;   /* Deferred work may still be applying them to existing tasks. */
 };
 
 /* The settings of a task group. A limit of -1 is that of the queue. */
@@ -69,6 +70,7 @@ struct known_task {
         selected_index;   /* The last queue.cancel_many that covered it, although it may have been overdue. */
     bool needs_successor; /* Its schedule has cancelled it in the current entry. */
     uint64_t token;       /* Of the latest claim. */
+    uint64_t ready_index; /* The entry that last made it ready. */
     struct slice progress;
     /* These count from the request, or from the latest redrive. */
     uint64_t claims, failures, losses;

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/min_max.h"
+#include "coord/coord.h"
 #include "coord/primitive/queue/contract/task_group_fields.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/txn/txn.h"
@@ -141,6 +142,7 @@ static void follow_queue(const char *verb, const struct record *shape, const voi
     } else if (strcmp(verb, "put") == 0) {
         queue->config = ((const struct queue_put_args *)args)->config;
         queue->set_index = index;
+        queue->is_changing = true;
     } else if (strcmp(verb, "pause") == 0 || strcmp(verb, "resume") == 0) {
         queue->paused = strcmp(verb, "pause") == 0;
     } else if (strcmp(verb, "patch_group") == 0) {
@@ -214,4 +216,6 @@ void responses_follow_entry(const struct apply *apply, const struct command *com
             follow_claims(((const struct claimed *)answer->data)->tasks);
     CHAIN_EACH (change, &apply->lease_changes, link)
         if (!change->ttl_ms) drop_claims(change->lease);
+    for (struct known_queue *queue = known.queues; queue; queue = queue->next)
+        queue->is_changing &= coord_has_deferred(apply->rows);
 }
