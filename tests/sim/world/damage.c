@@ -145,11 +145,18 @@ static bool has_member_named(const struct raft_config *config, const char *name)
     return false;
 }
 
+/* The log may have lost its oldest segment. That shows only if a power failure undoes the last commit of the state. */
+static bool needs_unsynced_state(const struct node *node)
+{
+    return state_synced(node->contents.state).applied + 1 < node->view.first_index;
+}
+
 void damage_after_turn(struct sim_node *sim)
 {
     if (!sim->rotten) return;
     if (sim->node->raft)
-        sim->rotten = sim->damaged[0] || sim->state_damaged || sim->node->status.doubt_term;
+        sim->rotten = sim->damaged[0] || sim->state_damaged || sim->node->status.doubt_term ||
+                      needs_unsynced_state(sim->node);
     else if (world.calm && sim_config() && !has_member_named(sim_config(), sim->name))
         sim->present = false; /* The member was removed, so its machine is switched off. */
 }
