@@ -112,6 +112,24 @@ enum {
     AS_FAILED = 1u << TASK_SCHEDULED | 1u << TASK_READY | 1u << TASK_DEAD | 1u << TASK_CANCELLED
 };
 
+static bool has_ancestor_changed(const struct model_task *task, uint64_t since_index)
+{
+    for (size_t i = 0; i < task->after_count; i++) {
+        const struct model_task *parent = model_find(task->after[i]);
+        if (parent && (parent->changed_index >= since_index || has_ancestor_changed(parent, since_index)))
+            return true;
+    }
+    return false;
+}
+
+/* A task that runs after failures waits again if an ancestor has come back to life during its claim. */
+static unsigned states_after_failure(const struct apply *apply, const struct model_task *task)
+{
+    bool may_wait = task && rule_holds(apply, RULE_DEAD_SUSPENDED) && task->on_dep_fail == DEP_FAIL_RUN &&
+                    has_ancestor_changed(task, task->left_token);
+    return AS_FAILED | (may_wait ? 1u << TASK_BLOCKED : 0);
+}
+
 static void told_of_claim(const struct apply *apply, const struct operation *operation, const void *args,
                           enum outcome outcome)
 {
@@ -128,7 +146,7 @@ static void told_of_claim(const struct apply *apply, const struct operation *ope
                      (number)token);
     } else {
         bool release = strcmp(operation->name, "queue.release") == 0;
-        judge_end_of_claim(apply, operation, id, task, token, AS_FAILED);
+        judge_end_of_claim(apply, operation, id, task, token, states_after_failure(apply, task));
         task->releases += release;
         uint64_t asked_ms = release ? view_number(operation->args, args, "delay")
                                     : view_number(operation->args, args, "retry_after");
@@ -172,12 +190,12 @@ static void judge_next(const struct apply *apply, const struct operation *operat
     for (size_t l = 0; l < 2; l++) {
         struct list items = view_list(operation->args, args, lists[l]);
         const struct record *item = view_item(operation->args, lists[l]);
-        unsigned states = l ? AS_FAILED : AS_DONE;
         for (size_t i = 0; i < items.count; i++, at++) {
             uint64_t id = view_id(item, nth(items, item, i), "id");
             uint64_t token = view_number(item, nth(items, item, i), "token");
             struct model_task *task = model_find(id);
             if (task && !slice_is(view_text(operation->args, args, "queue"), task->queue->name)) task = NULL;
+            unsigned states = l ? states_after_failure(apply, task) : AS_DONE;
             if (!said) {
                 if (task && ended_as(apply, task, token, states)) task->ended_index = apply->index;
                 continue;
