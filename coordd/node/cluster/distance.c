@@ -5,14 +5,26 @@
 #include "coordd/node/context.h"
 #include "coordd/peers/peers.h"
 
-enum { QUIET_BYTES = 128 * 1024 }; /* More writes than this between two samples count as a load. */
+enum {
+    QUIET_BYTES = 128 * 1024, /* More writes than this count as a load. */
+    QUIET_MS = 900            /* A little less than the longest interval between two reports. */
+};
 
-void distance_add_sample(struct round_trip *trip, uint64_t took_ms, uint64_t applied_bytes)
+/* Two samples can be so close that no write fits between them, which does not show that the load has ended. */
+static void judge_load(struct round_trip *trip, uint64_t applied_bytes, uint64_t now_ms)
 {
     bool loaded = applied_bytes - trip->applied_bytes > QUIET_BYTES;
+    if (!loaded && now_ms < trip->judged_ms + QUIET_MS) return;
+    trip->loaded = loaded;
+    trip->judged_ms = now_ms;
     trip->applied_bytes = applied_bytes;
+}
+
+void distance_add_sample(struct round_trip *trip, uint64_t took_ms, uint64_t applied_bytes, uint64_t now_ms)
+{
+    judge_load(trip, applied_bytes, now_ms);
     trip->last_ms = took_ms ? took_ms : 1;
-    if (loaded && trip->ms && took_ms > trip->ms) return;
+    if (trip->loaded && trip->ms && took_ms > trip->ms) return;
     trip->ms = trip->samples_ms[trip->count++ % ROUND_TRIP_SAMPLES] = trip->last_ms;
     for (size_t i = 0; i < ROUND_TRIP_SAMPLES && i < trip->count; i++)
         if (trip->samples_ms[i] < trip->ms) trip->ms = trip->samples_ms[i];

@@ -6,6 +6,7 @@
 #ifndef COORDD_NODE_CLUSTER_DISTANCE_H
 #define COORDD_NODE_CLUSTER_DISTANCE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct node;
@@ -16,7 +17,8 @@ struct round_trip {
     uint64_t ms;      /* At least 1, or 0 if there is no sample yet. */
     uint64_t last_ms; /* The newest sample, whether it counts or not. */
     uint64_t samples_ms[ROUND_TRIP_SAMPLES], count;
-    uint64_t applied_bytes; /* applying.bytes at the last sample. */
+    bool loaded;
+    uint64_t judged_ms, applied_bytes; /* When `loaded` was last set, and applying.bytes at that time. */
 };
 
 /* How well a member is placed to lead. */
@@ -27,7 +29,7 @@ struct placement {
     uint64_t unreached; /* The number of voters to which it has no link. */
 };
 
-void distance_add_sample(struct round_trip *trip, uint64_t took_ms, uint64_t applied_bytes);
+void distance_add_sample(struct round_trip *trip, uint64_t took_ms, uint64_t applied_bytes, uint64_t now_ms);
 /* Returns the round trip to a peer, or 0 if it is unknown. */
 uint64_t distance_to_peer_ms(const struct node *node, uint64_t id);
 /* Returns what a round trip takes now, apart from the send queues. It follows a longer route even under load. */

@@ -40,7 +40,7 @@ static void record_report(const struct node *node, struct peer_clock *clock, con
     clock->steady_ms = report->steady_ms;
     clock->received_ms = now_ms;
     if (report->back_ms && round_trip_ms >= 0)
-        distance_add_sample(&clock->round_trip, (uint64_t)round_trip_ms, node->apply.bytes);
+        distance_add_sample(&clock->round_trip, (uint64_t)round_trip_ms, node->apply.bytes, now_ms);
     if (!report->back_ms || round_trip_ms > ROUND_TRIP_MAX_MS || round_trip_ms < -ROUND_TRIP_MAX_MS) return;
     clock->wall_ms = report->wall_ms + (uint64_t)(round_trip_ms > 0 ? round_trip_ms / 2 : 0);
     clock->read_ms = now_ms;

@@ -102,13 +102,26 @@ static void queues_under_a_write_load_are_not_distance(void **state)
 {
     (void)state;
     struct round_trip trip = {0};
-    uint64_t bytes = 0;
-    for (int i = 0; i < 100; i++) distance_add_sample(&trip, i == 3 ? 2 : 80, bytes += 1000000);
+    uint64_t bytes = 0, now_ms = 0;
+    for (int i = 0; i < 100; i++)
+        distance_add_sample(&trip, i == 3 ? 2 : 80, bytes += 1000000, now_ms += 1000);
     for (int i = 0; i < ROUND_TRIP_SAMPLES; i++) {
         assert_int_equal(trip.ms, 2);
-        distance_add_sample(&trip, 80, bytes += 1000);
+        distance_add_sample(&trip, 80, bytes += 1000, now_ms += 1000);
     }
     assert_int_equal(trip.ms, 80);
+}
+
+static void a_load_does_not_end_between_two_close_samples(void **state)
+{
+    (void)state;
+    struct round_trip trip = {0};
+    distance_add_sample(&trip, 2, 0, 1000);
+    for (uint64_t second = 2; second < 100; second++) {
+        distance_add_sample(&trip, 80, second * 750000, second * 1000);
+        distance_add_sample(&trip, 80, second * 750000, second * 1000 + 40);
+    }
+    assert_int_equal(trip.ms, 2);
 }
 
 static void long_turns_are_not_distance(void **state)
@@ -233,7 +246,7 @@ static uint64_t lead_under_load(struct node *node, unsigned seconds, uint64_t tr
     for (unsigned i = 0; i < seconds && !heir; i++) {
         node->apply.bytes += 400000;
         for (size_t id = 2; id <= 3; id++)
-            distance_add_sample(&told[id].clock.round_trip, trip_ms, node->apply.bytes);
+            distance_add_sample(&told[id].clock.round_trip, trip_ms, node->apply.bytes, node->now_ms);
         heir = lead_for(node, 1);
     }
     return heir;
@@ -314,6 +327,7 @@ int main(void)
         TEST(priority_overrides_distance),
         TEST(a_preferred_voter_must_be_healthy_and_reach_the_others),
         TEST(queues_under_a_write_load_are_not_distance),
+        TEST(a_load_does_not_end_between_two_close_samples),
         TEST(long_turns_are_not_distance),
         TEST(a_leader_leaves_if_a_stalled_quorum_does_better_without_it),
         TEST(a_new_leader_that_is_unfit_leaves_for_a_stable_voter),
