@@ -167,7 +167,7 @@ static void lasting_congestion(void)
 }
 
 /* The load fills the routers' queues on the leader's links, which delays both lanes. On slower links, too few
- * bytes pass between two round trips to count as a load (cluster/distance.h), so that delay can pass for distance. */
+ * bytes pass in a second to count as a load (cluster/distance.h), so that delay can pass for distance. */
 static void saturated_links(void)
 {
     enum { WRITERS = 24, VALUE_MS = 330 };
@@ -198,16 +198,21 @@ static void slow_disks(void)
     expect_no_rejection(SILENCE_MS);
 }
 
-/* The work comes from the leader's role, so it would follow the leadership. */
+/* The work comes from the leader's role, so it would follow the leadership. The window of a node grows only once in
+ * each flight (writes/link_window.h), and these flights are long, so it needs some seconds to fit a sudden load. */
 static void busy_leader(void)
 {
+    enum { GROWTH_MS = 10000 };
     uint64_t turn_ms = draw_wide(50, 3);
     scenarios_throttle(NULL, UINT64_C(30) * HEAVY_LOAD, 1 + draw(3));
     availability_run_for(SETTLING_MS);
     if (draw(2)) programs_add_load(UINT64_C(2) * HEAVY_LOAD, draw(2));
-    for (uint64_t end_ms = world.now_ms + TRANSFER_MS; world.now_ms < end_ms;) {
+    for (uint64_t began_ms = world.now_ms; world.now_ms < began_ms + TRANSFER_MS;) {
         leader()->paused_until_ms = world.now_ms + turn_ms;
-        expect_no_rejection(turn_ms + 1);
+        if (world.now_ms < began_ms + GROWTH_MS)
+            expect_no_election(turn_ms + 1);
+        else
+            expect_no_rejection(turn_ms + 1);
     }
 }
 
