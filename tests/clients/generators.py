@@ -99,7 +99,7 @@ async fn run(config: &Configuration, name: &str) -> Result<(), Box<dyn std::erro
     let request = QueueClaimRequest { wait: Some("30s".into()), ..Default::default() };
     let task = queue_api::queue_claim(config, name, request, None, None, None).await?.tasks.remove(0);
     let result = json!(task.payload.unwrap()["n"].as_i64().unwrap() + 1);
-    let request = QueueCompleteRequest { token: task.token, result: Some(Some(result)) };
+    let request = QueueCompleteRequest { token: task.token, result: Some(Some(result)), ..Default::default() };
     queue_api::queue_complete(config, name, &task.id, request, None, None).await?;
     Ok(())
 }
