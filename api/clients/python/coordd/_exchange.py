@@ -1,4 +1,4 @@
-"""The progress of one attempt, which both drivers share: its connection, its signs of life and its limits. It does no I/O."""
+"""The progress of one attempt, which both drivers share: its connection, its keepalives and its limits. It does no I/O."""
 
 import math
 from dataclasses import dataclass, field
@@ -49,7 +49,7 @@ class Exchange:
         return as_wait(self.message, local_address, self.continuation)
 
     def continues(self, crowd: Crowd) -> bool:
-        """Takes the complete response. If the wait goes on, it prepares the next request and a new `response`."""
+        """Takes the complete response. If the wait continues, it prepares the next request and a new `response`."""
         if not (self.response.status == 202 and self.wait and self.response.from_node):
             return False
         if not CONTINUATION(token := self.response.exact_header("coord-continue")):
