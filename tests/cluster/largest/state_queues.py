@@ -77,7 +77,7 @@ def missed_deadlines(trial):
         trial.call("queue.cancel", queue=QUEUE, id=task)
     due = time.monotonic() + 12 * (time.monotonic() - began)
     trial.each(lambda _: trial.call("queue.enqueue", queue=QUEUE, payload=PAYLOAD,
-                                    deadline=max(1, int(1000 * (due - time.monotonic())))), range(count))
+                                    deadline=f"{max(1, int(1000 * (due - time.monotonic())))}ms"), range(count))
     with trial.step("task.deadline", "large tasks become dead letters"):
         await_tasks(trial, DEAD, "ready", count)
     trial.at_the_limit(lambda n: trial.request("txn", "queue.purge", then=[{"op": "queue.purge", "queue": DEAD, "limit": n}]),
@@ -131,7 +131,7 @@ def dependencies(trial):
 
     enqueue_small(trial, 3 * most)
     claims, error = claim(trial, 2 * most), "x" * (BODY_MAX // most // 2)
-    result = text(BODY_MAX // most - len(error) - 100)
+    result = text(BODY_MAX // most - len(error) - 120)
     finished = trial.write("queue.next", queue=QUEUE, done=[each | {"result": result} for each in claims[:most]],
                            failed=[each | {"error": error, "permanent": True} for each in claims[most:]], claim={"max": most})
     assert [each["state"] for each in finished["finished"]] == ["done"] * most + ["dead"] * most
