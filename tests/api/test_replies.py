@@ -35,11 +35,15 @@ def test_every_body_ends_in_a_newline(raw, path):
 
 @pytest.mark.parametrize("path", PATHS)
 def test_head_is_get_without_the_body(raw, path):
+    def both_at_one_revision():  # A lease of an earlier test can expire between them.
+        got = connection.request("GET", path).reply()
+        head = connection.request("HEAD", path).reply(head_only=True)
+        return head.headers.get("coord-revision") == got.headers.get("coord-revision") and (got, head)
+
     connection = raw()
-    got = connection.request("GET", path).reply()
-    head = connection.request("HEAD", path).reply(head_only=True)
+    got, head = until(both_at_one_revision, "GET and HEAD see the same revision")
     assert head.status == got.status
-    changing = {"date", "coord-revision"} | ({"content-length"} if path == "/metrics" or path.endswith("z") else set())
+    changing = {"date"} | ({"content-length"} if path == "/metrics" or path.endswith("z") else set())
     assert set(head.headers) == set(got.headers)
     assert {k: v for k, v in head.headers.items() if k not in changing} == {
         k: v for k, v in got.headers.items() if k not in changing}
