@@ -17,10 +17,6 @@ const (
 	batchCalls        = 250
 	batchBodyBytes    = 256 << 10
 	batchPause        = 10 * time.Second // How long calls are sent singly after a node or a proxy has rejected a batch.
-
-	burstGap   = 100 * time.Microsecond // Enqueues that start this close together begin a burst. Half of this pause ends it.
-	burstLimit = time.Millisecond
-	burstEcho  = 20 * time.Millisecond // The callers of a burst are expected back for this long.
 )
 
 var batchOperation = &operation{name: "batch", method: "POST", path: "/v1/batch", rawBody: "requests"}
@@ -34,9 +30,7 @@ type lane struct {
 	newBytes        int // What has been queued since a sender last started or took calls.
 	pausedUntil     time.Duration
 	ungroupedUntil  time.Duration
-	lastEnqueue     time.Duration
-	bursty          bool // The latest batch with enqueues had many, so the next enqueue probably has company too.
-	expectedUntil   time.Duration
+	burst           burstPace
 }
 
 type lanes struct{ reads, writes, releases [64]lane }
@@ -76,11 +70,7 @@ func (c *Client) laneOf(r *request, limit time.Duration) *lane {
 func (l *lane) enterDirectly(r *request) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	inBurst := false
-	if r.groupQueue() != "" {
-		at := now()
-		inBurst, l.lastEnqueue = l.bursty || l.direct > 0 && at-l.lastEnqueue < burstGap, at
-	}
+	inBurst := r.groupQueue() != "" && l.burst.begins(now(), l.direct > 0)
 	direct := l.batches == 0 && l.direct < directCalls && !inBurst || l.pausedUntil > 0 && now() < l.pausedUntil
 	if direct {
 		l.direct++
@@ -100,12 +90,15 @@ func (c *Client) attemptInBatch(ctx context.Context, l *lane, r *request, limit 
 	if call.item, call.task = r.batchItem(call.queue); call.item == nil || ctx.Err() != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.bursty = false // Large enqueues would otherwise keep being encoded twice.
+		l.burst.likely = false // Large enqueues would otherwise keep being encoded twice.
 		return nil
 	}
 	node, queued := c.router.choose(forCall), now()
 	l.mu.Lock()
 	l.queue, l.newBytes = append(l.queue, call), l.newBytes+len(call.item)
+	if call.queue != "" {
+		l.burst.queued(now())
+	}
 	if l.batches == 0 || l.batches < concurrentBatches && (len(l.queue)%batchCalls == 0 || l.newBytes >= batchBodyBytes) {
 		go c.sendBatches(l, call.queue != "" && l.batches == 0 && l.direct < directCalls)
 		l.batches, l.newBytes = l.batches+1, 0
@@ -156,20 +149,53 @@ func (l *lane) take() (calls []*batchedCall, groups []callGroup) {
 	if l.newBytes = 0; calls == nil {
 		l.batches, l.queue = l.batches-1, nil
 	} else if calls[0].queue != "" {
-		l.bursty, l.expectedUntil = len(calls) >= directCalls, now()+burstEcho
+		l.burst.sent(now(), len(calls))
 	}
 	return calls, l.formGroups(calls)
 }
 
 // gather lets other goroutines run for as long as their enqueues keep arriving. A timer would take at least a millisecond.
-// A call that is alone in the queue is not delayed, unless a burst has only just been sent.
 func (l *lane) gather() {
 	for end, more := now()+burstLimit, true; more; {
 		runtime.Gosched()
+		if l.awaitCallers(end) {
+			return
+		}
 		l.mu.Lock()
-		company := len(l.queue) > 1 || l.bursty && now() < l.expectedUntil
-		more = company && now() < min(l.lastEnqueue+burstGap/2, end) && len(l.queue) < batchCalls
+		more = l.burst.continues(now(), len(l.queue)) && now() < end && len(l.queue) < batchCalls
 		l.mu.Unlock()
+	}
+}
+
+// awaitCallers reports whether it has waited for the callers of earlier batches.
+func (l *lane) awaitCallers(end time.Duration) bool {
+	l.mu.Lock()
+	allBack := l.burst.awaited(now(), len(l.queue))
+	l.mu.Unlock()
+	if allBack == nil {
+		return false
+	}
+	limit := time.NewTimer(end - now())
+	defer limit.Stop()
+	select {
+	case <-allBack:
+	case <-limit.C:
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.burst.missed(now())
+	}
+	return true
+}
+
+// finish wakes the callers of a batch.
+func (l *lane) finish(calls []*batchedCall) {
+	if calls[0].queue != "" {
+		l.mu.Lock()
+		l.burst.answered(now(), len(calls))
+		l.mu.Unlock()
+	}
+	for _, call := range calls {
+		close(call.done)
 	}
 }
 
@@ -200,15 +226,13 @@ func (c *Client) sendBatches(l *lane, burst bool) {
 		if burst {
 			l.leaveDirectly()
 		}
-		for _, call := range calls {
-			close(call.done)
-		}
-		if burst {
+		if l.finish(calls); burst {
 			return
 		}
 		if len(calls) > directCalls { // Fewer callers should return to single requests.
 			runtime.Gosched() // The callers that were just woken can join the next batch.
 		}
+		l.awaitCallers(now() + burstLimit)
 	}
 }
 
