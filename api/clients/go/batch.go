@@ -148,8 +148,8 @@ func (l *lane) take() (calls []*batchedCall, groups []callGroup) {
 	}
 	if l.newBytes = 0; calls == nil {
 		l.batches, l.queue = l.batches-1, nil
-	} else if calls[0].queue != "" {
-		l.burst.sent(now(), len(calls))
+	} else if enqueues := countEnqueues(calls); enqueues > 0 {
+		l.burst.sent(now(), enqueues)
 	}
 	return calls, l.formGroups(calls)
 }
@@ -167,11 +167,29 @@ func (l *lane) gather() {
 	}
 }
 
+// countEnqueues skips the calls that were cancelled. It needs the lane's mutex.
+func countEnqueues(calls []*batchedCall) (count int) {
+	for _, call := range calls {
+		if call.queue != "" && !call.withdrawn {
+			count++
+		}
+	}
+	return count
+}
+
+// awaited returns the channel for which the next batch should wait, or nil. With several senders, the batches are full.
+func (l *lane) awaited(at time.Duration) <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.batches > 1 {
+		return nil
+	}
+	return l.burst.awaited(at, countEnqueues(l.queue))
+}
+
 // awaitCallers reports whether it has waited for the callers of earlier batches.
 func (l *lane) awaitCallers(end time.Duration) bool {
-	l.mu.Lock()
-	allBack := l.burst.awaited(now(), len(l.queue))
-	l.mu.Unlock()
+	allBack := l.awaited(now())
 	if allBack == nil {
 		return false
 	}
@@ -189,11 +207,9 @@ func (l *lane) awaitCallers(end time.Duration) bool {
 
 // finish wakes the callers of a batch.
 func (l *lane) finish(calls []*batchedCall) {
-	if calls[0].queue != "" {
-		l.mu.Lock()
-		l.burst.answered(now(), len(calls))
-		l.mu.Unlock()
-	}
+	l.mu.Lock()
+	l.burst.answered(now(), countEnqueues(calls))
+	l.mu.Unlock()
 	for _, call := range calls {
 		close(call.done)
 	}

@@ -16,8 +16,10 @@ const (
 type burstPace struct {
 	lastEnqueue   time.Duration
 	likely        bool // A recent batch had many enqueues, so the next enqueue probably has company too.
+	lastLarge     bool // So had the latest one.
 	expectedUntil time.Duration
 	away          int           // The callers that have got a response and have not enqueued again.
+	awayUntil     time.Duration // A caller in a loop is back by then.
 	allBack       chan struct{} // If a batch waits for them, this is closed when the last one returns.
 	doubtUntil    time.Duration
 }
@@ -36,7 +38,10 @@ func (b *burstPace) queued(at time.Duration) {
 }
 
 func (b *burstPace) sent(at time.Duration, calls int) {
-	if calls >= directCalls {
+	if b.allBack != nil { // Another sender has taken the calls that were waiting.
+		b.endWait()
+	}
+	if b.lastLarge = calls >= directCalls; b.lastLarge {
 		b.likely, b.expectedUntil = true, at+burstEcho
 	} else if at >= b.expectedUntil {
 		b.likely = false
@@ -44,8 +49,11 @@ func (b *burstPace) sent(at time.Duration, calls int) {
 }
 
 func (b *burstPace) answered(at time.Duration, calls int) {
-	if b.away += calls; !b.expects(at) || at < b.doubtUntil {
-		b.endWait()
+	if at >= b.awayUntil {
+		b.away = 0
+	}
+	if b.expects(at) && at >= b.doubtUntil {
+		b.away, b.awayUntil = b.away+calls, at+burstLimit
 	}
 }
 
@@ -66,12 +74,12 @@ func (b *burstPace) expects(at time.Duration) bool { return b.likely && at < b.e
 
 // continues reports whether enqueues keep arriving. A lone call is not delayed, unless a burst has only just been sent.
 func (b *burstPace) continues(at time.Duration, queued int) bool {
-	return (queued > 1 || b.expects(at)) && at < b.lastEnqueue+burstGap/2
+	return (queued > 1 || b.lastLarge && b.expects(at)) && at < b.lastEnqueue+burstGap/2
 }
 
-// awaited returns the channel for which a batch of this size should wait, or nil.
-func (b *burstPace) awaited(at time.Duration, queued int) <-chan struct{} {
-	if queued < 2 || queued >= batchCalls || b.away == 0 || !b.expects(at) {
+// awaited returns the channel for which a batch with this many enqueues should wait, or nil.
+func (b *burstPace) awaited(at time.Duration, enqueues int) <-chan struct{} {
+	if enqueues < 2 || b.away == 0 || at >= b.awayUntil {
 		return nil
 	}
 	if b.allBack == nil {

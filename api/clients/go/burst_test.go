@@ -29,16 +29,44 @@ func TestABatchWaitsUntilTheLastCallerOfABurstIsBack(t *testing.T) {
 	}
 }
 
-func TestWhichBatchesDoNotWaitForCallers(t *testing.T) {
-	for name, allBack := range map[string]<-chan struct{}{
-		"a lone call":         afterBatch(8).awaited(burstStart, 1),
-		"a full batch":        afterBatch(8).awaited(burstStart, batchCalls),
-		"after a small batch": afterBatch(directCalls-1).awaited(burstStart, 2),
-		"long after a burst":  afterBatch(8).awaited(burstStart+burstEcho, 2),
+func TestWhichBatchesWaitForCallers(t *testing.T) {
+	enqueue, cancelled, put := &batchedCall{queue: "q"}, &batchedCall{queue: "q", withdrawn: true}, &batchedCall{}
+	for name, each := range map[string]struct {
+		previous, senders int
+		later             time.Duration
+		queue             []*batchedCall
+		waits             bool
+	}{
+		"two enqueues":        {8, 1, 0, []*batchedCall{enqueue, enqueue}, true},
+		"a lone enqueue":      {8, 1, 0, []*batchedCall{enqueue}, false},
+		"a cancelled enqueue": {8, 1, 0, []*batchedCall{enqueue, cancelled}, false},
+		"other writes":        {8, 1, 0, []*batchedCall{put, put}, false},
+		"full batches":        {8, 2, 0, []*batchedCall{enqueue, enqueue}, false},
+		"after a small batch": {directCalls - 1, 1, 0, []*batchedCall{enqueue, enqueue}, false},
+		"an unrelated burst":  {8, 1, burstLimit, []*batchedCall{enqueue, enqueue}, false},
 	} {
-		if allBack != nil {
-			t.Errorf("%s waits", name)
+		l := &lane{queue: each.queue, batches: each.senders, burst: *afterBatch(each.previous)}
+		if waits := l.awaited(burstStart+each.later) != nil; waits != each.waits {
+			t.Errorf("%s: waiting is %v", name, waits)
 		}
+	}
+}
+
+func TestAWaitEndsIfAnotherSenderTakesTheCalls(t *testing.T) {
+	pace := afterBatch(8)
+	allBack := pace.awaited(burstStart, 2)
+	if pace.sent(burstStart, 2); !isClosed(allBack) {
+		t.Error("the sender still waits")
+	}
+}
+
+func TestOnlyTheFirstLoneEnqueueAfterABurstLooksForCompany(t *testing.T) {
+	pace := afterBatch(8)
+	for _, expected := range []bool{true, false} {
+		if pace.queued(burstStart); pace.continues(burstStart, 1) != expected {
+			t.Errorf("gathering should be %v", expected)
+		}
+		pace.sent(burstStart, 1)
 	}
 }
 
