@@ -98,6 +98,28 @@ def test_coroutines_share_a_lock_through_the_blocking_client(node):
     assert first is last is True and isinstance(lost, coordd.Lost) and not is_held(node, "shared")
 
 
+def test_a_worker_that_its_handler_stops_claims_no_further_task(node, monkeypatch):
+    async def main():
+        async def handle(_):
+            await asyncio.sleep(0)
+            stop.set()
+
+        stop = asyncio.Event()
+        async with coordd.aio.Client(node.url) as c:
+            await c.enqueue("stopped", 1)
+            await c.enqueue("stopped", 2)
+            await c.work("stopped", handle, stop=stop)
+
+    def exchange(worker, operation, arguments, slots, *more, **named):
+        claims.append(slots)
+        return original(worker, operation, arguments, slots, *more, **named)
+
+    claims, original = [], coordd._worker.Worker._exchange
+    monkeypatch.setattr(coordd._worker.Worker, "_exchange", exchange)
+    asyncio.run(asyncio.wait_for(main(), 60))
+    assert claims == [1, 0]
+
+
 def test_asyncio_acquire_and_release(node):
     async def main():
         async with coordd.aio.Client(node.url) as c:
