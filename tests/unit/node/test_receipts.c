@@ -1,11 +1,11 @@
 // links: node_fake support
-/* When the leader accepts an offer on behalf of a distant follower. */
+/* When a follower sends receipts, and when the leader accepts an offer on its behalf. */
 #include "coord/lease/lease.h"
 #include "coord/grant/wait.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/node/fake/node.h"
 
-enum { FOLLOWER = 2, TERM = 5 };
+enum { FOLLOWER = 2, LEADER = 3, TERM = 5 };
 
 static uint64_t session;
 
@@ -65,11 +65,39 @@ static void only_a_recent_receipt_for_the_offers_entry_accepts_it(void **state)
     rows_memory_free(node->rows);
 }
 
+/* Returns whether the follower sends a receipt for a new entry, after that round trip under a write load. */
+static bool sends_receipt(struct node *node, uint64_t trip_ms)
+{
+    node->saved_ms = node->status.heard_ms = node->now_ms += 1000;
+    distance_add_sample(&node->cluster.peer_infos.slots[0].clock.round_trip, trip_ms,
+                        node->apply.bytes += 1000000, node->now_ms);
+    node->status.last_index++;
+    receipts_turn(node);
+    return fake_take_frame(LEADER, WIRE_RECEIPT);
+}
+
+static void receipts_follow_a_route_that_changes_under_load(void **state)
+{
+    struct node *node = *state;
+    node->status =
+        (struct raft_status){.role = RAFT_FOLLOWER, .leader = LEADER, .term = TERM, .last_term = TERM};
+    node->cluster.peer_infos.slots[0].node = LEADER;
+    node->request.session.id = 1;
+    node->pending->waiter_count = 1;
+    assert_true(sends_receipt(node, 10));
+    assert_false(sends_receipt(node, 1));
+    assert_false(sends_receipt(node, 20));
+    assert_true(sends_receipt(node, 300));
+    assert_false(sends_receipt(node, 1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_a_recent_receipt_for_the_offers_entry_accepts_it,
                                         fake_node_set_up, fake_node_tear_down),
+        cmocka_unit_test_setup_teardown(receipts_follow_a_route_that_changes_under_load, fake_node_set_up,
+                                        fake_node_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

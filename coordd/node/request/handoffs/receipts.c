@@ -7,14 +7,23 @@
 #include "coordd/node/context.h"
 #include "coordd/node/propose.h"
 
+enum { LONG_TRIP_MS = 50 }; /* More than a write load usually adds to the round trip of a nearby follower. */
+
+/* The shortest round trip does not grow under a write load, so only the current one shows a longer route. */
+static bool is_distant(const struct node *node)
+{
+    uint64_t leader = node->status.leader;
+    return distance_to_peer_ms(node, leader) > PRESENCE_WAIT_MS ||
+           distance_current_ms(node, node->identity.node, leader) > LONG_TRIP_MS;
+}
+
 /* A log that ends in the current term equals the leader's up to that entry. */
 static void send_receipt(struct node *node)
 {
     const struct raft_status *status = &node->status;
     if (status->last_index == node->request.receipts.sent_index) return;
     node->request.receipts.sent_index = status->last_index;
-    if (status->last_term != status->term || distance_to_peer_ms(node, status->leader) <= PRESENCE_WAIT_MS)
-        return;
+    if (status->last_term != status->term || !is_distant(node)) return;
     struct wire_receipt receipt = {presence_own_session(node), status->term, status->last_index};
     if (receipt.session) node_send(node, status->leader, WIRE_RECEIPT, &receipt);
 }
