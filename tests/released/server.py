@@ -23,7 +23,8 @@ from tests.support.node import Node, binary
 
 # These compare the program with the files or the commit from which it was built, or test only the project's tools.
 OTHER_TESTS = ("api/test_manual.py", "api/test_console_files.py", "process/test_failure_reports.py",
-               "process/test_library_versions.py", "process/test_config.py::test_the_version_names_the_commit")
+               "process/test_library_versions.py", "process/test_config.py::test_the_version_names_the_commit",
+               "process/test_bursts.py::test_a_burst_of_each_documented_write_on_distinct_objects")
 
 
 def added_fields(old: Any, new: Any) -> set[str]:
