@@ -66,10 +66,11 @@ class Store:
 
 
 class PlainNativePort(EtcdMember):
-    """With a certificate, only the etcd port uses TLS."""
+    """With a certificate, only the etcd port uses TLS. The Unix socket stays open while etcd's users protect the keys."""
 
     def launch(self):
-        self.flags[self.flags.index("--listen") + 1] = f"http://127.0.0.1:{self.port}"
+        socket = "/proc/self/cwd/coordd.sock"  # The full path can be too long for a socket.
+        self.flags[self.flags.index("--listen") + 1] = f"http://127.0.0.1:{self.port},unix:{socket}"
         return super().launch()
 
 
@@ -225,7 +226,8 @@ def move_back(store, etcd):
     store.kill("n2")
     store.kill("n3")
     until(lambda: store.members["n1"].gateway().request("GET", "/health")[0] != 200, "the quorum is lost", pause_s=0.1)
-    run("curl", "-fsS", "-o", backup, f"http://127.0.0.1:{store.members['n1'].port}/v1/snapshot?consistency=stale")
+    run("env", "-C", store.members["n1"].directory, "curl", "-fsS", "-o", backup, "--unix-socket", "coordd.sock",
+        "localhost/v1/snapshot?consistency=stale")
     store.kill("n1")
     convert(backup, snapshot)
     for name, member in etcd.members.items():
