@@ -28,11 +28,12 @@ def node(tmp_path_factory):
 @pytest.fixture
 def takes_a_lock(node, tmp_path):
     def holds():
-        return [hold["reason"] for hold in node.request("GET", "/v1/locks/billing")[2].get("history", [])]
+        return {hold["token"]: hold["reason"] for hold in node.request("GET", "/v1/locks/billing")[2].get("history", [])}
 
     def check(*command, **variables):
         before = holds()
         output = run(*command, cwd=tmp_path, COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}", **variables)
-        assert output.split() == ["collect", "charge", "notify"] and holds() == [*before, "released"]
+        assert output.split() == ["collect", "charge", "notify"]
+        assert [reason for token, reason in holds().items() if token not in before] == ["released"]  # Old holds drop out.
 
     return check
