@@ -71,6 +71,7 @@ static void die(struct sim_node *sim)
 {
     sim_trace("%s is down", sim->name);
     sim->node = NULL;
+    world.now_ms += sim->lag_ms; /* The next process must not see an earlier time. */
     sim->lag_ms = 0;
     network_forget(sim);
     mailbox_crash(sim);
