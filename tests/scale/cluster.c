@@ -19,8 +19,8 @@
 #include <unistd.h>
 
 enum {
-    PAUSE_MS = FAKE_HEARTBEAT_MS / 2, /* A longer pause between two turns could count as a stall. */
-    SETTLE_MS = 6000,                 /* The state is committed within this time. */
+    PAUSE_MS = 4,     /* Each millisecond of writes is a batch, and a pause makes several due in one turn. */
+    SETTLE_MS = 6000, /* The state is committed within this time. */
     PATIENCE_MS = 3600 * 1000
 };
 
