@@ -131,7 +131,7 @@ def dependencies(trial):
 
     enqueue_small(trial, 3 * most)
     claims, error = claim(trial, 2 * most), "x" * (BODY_MAX // most // 2)
-    result = text(BODY_MAX // most - len(error) - 120)
+    result = text(BODY_MAX // most - len(error) - 150)
     finished = trial.write("queue.next", queue=QUEUE, done=[each | {"result": result} for each in claims[:most]],
                            failed=[each | {"error": error, "permanent": True} for each in claims[most:]], claim={"max": most})
     assert [each["state"] for each in finished["finished"]] == ["done"] * most + ["dead"] * most
